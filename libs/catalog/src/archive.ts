@@ -64,10 +64,12 @@ export interface ErasedKey {
 /** How far one host has filled the archive of a partition. */
 export interface ArchiveProgress {
   readonly host: string;
-  /** The offset of the host's snapshot at that time. */
+  /** The offset of the host's view at that time. */
   readonly offset: Offset;
-  /** All entries that were removed before this log time are in the archive. */
+  /** All entries that were removed before this log time are in the archive, except for those of a gap. */
   readonly archivedUntil: LogTime;
+  /** The last loss that the host could not mend: its range of log times, and the wall time at which it was found. */
+  readonly gap?: { readonly from: LogTime; readonly until: LogTime; readonly foundAt: number };
 }
 
 /** The store that receives expired entries. */

@@ -3,7 +3,7 @@
  * database with a migration that it does not know, and the database may also serve a cluster of that release.
  *
  *     slot -1   a snapshot, as releases up to 0.6.0 list it (legacy-snapshots.ts)
- *     slot -2   how far a host has filled the archive of a partition: view, partition, host, and in `bytes` an offset (sql-archive.ts)
+ *     slot -2   how far a host has filled the archive of a partition: view, partition, host, an offset in `bytes`, a gap in `digest` (sql-archive.ts)
  *     slot -3   a cluster that has archives here: their scope in `view`, a number in `offset`, the cluster's id in `path` (archive-owners.ts)
  */
 import { EntitySchema, type DataSource, type Repository } from 'typeorm';

@@ -189,16 +189,18 @@ export class SqlArchive implements Archive {
     const rows = await withArchiveErrors('read', () =>
       this.#progress.findBy({ view, partition, slot: RowKind.Progress }),
     );
-    return rows.map(({ host, bytes, archivedUntil }) => ({
+    return rows.map(({ host, bytes, archivedUntil, digest }) => ({
       host,
       offset: asOffset(bytes),
       archivedUntil: archivedUntil!,
+      ...(digest !== '' && { gap: JSON.parse(digest) as NonNullable<ArchiveProgress['gap']> }),
     }));
   }
 
-  noteProgress(view: string, partition: PartitionId, { host, offset, archivedUntil }: ArchiveProgress): Promise<void> {
+  noteProgress(view: string, partition: PartitionId, progress: ArchiveProgress): Promise<void> {
+    const { host, offset, archivedUntil, gap } = progress;
     const key = { view, partition, host, slot: RowKind.Progress };
-    const values = { bytes: offset, archivedUntil };
+    const values = { bytes: offset, archivedUntil, digest: gap === undefined ? '' : JSON.stringify(gap) };
     const update = async (): Promise<boolean> =>
       (await this.#progress.update({ ...key, archivedUntil: LessThanOrEqual(archivedUntil) }, values)).affected === 1;
     return withArchiveErrors('written', async () => {

@@ -29,6 +29,11 @@ const PAGE_TIMEOUT_MS = 10_000;
 const PAUSE_MS_MAX = 1_000;
 /** A view's start and its snapshots wait this long for the archive's database, and then go on without it. */
 const DATABASE_WAIT_MS = 1_000;
+/**
+ * A host that has merged incomplete archives does not call its own complete for this long. One of the others may know of a loss, and would
+ * take its own entries back as the proof that nothing is missing.
+ */
+const MERGE_DOUBTED_MS = 60_000;
 const RETRY = { minMs: 100, maxMs: 5_000 };
 
 export interface ArchiveCopyOptions {
@@ -57,8 +62,8 @@ export class ArchiveCopy {
   /** The view's start, until the database has said how far it is filled. */
   private unchecked: { readonly position: Position; readonly isIncomplete: boolean } | null = null;
   private hasChecked = false;
-  /** True if the last complete archive was in this host's own database, so that it has mended no loss. */
-  private wasShared = false;
+  /** The monotonic time at which a copy last ended without a complete source. */
+  private mergedAtMs = -Infinity;
   private readonly record: ArchiveRecord;
   /** Entries that came from other hosts, since this host started. */
   copied = 0;
@@ -83,6 +88,12 @@ export class ArchiveCopy {
 
   get gap(): ArchiveGap | null {
     return this.isComplete ? this.record.gap : null;
+  }
+
+  /** Whether another host may rely on this archive for all entries that were removed from this log time on. */
+  vouchesFrom(from: LogTime): boolean {
+    const isDoubted = this.options.clock.monotonicMs() - this.mergedAtMs < MERGE_DOUBTED_MS;
+    return this.isComplete && !isDoubted && (this.gap?.until ?? -1) < from;
   }
 
   /** Takes over the state of the archive at the view's start, before that view is served. */
@@ -209,8 +220,7 @@ export class ArchiveCopy {
       const page = await peers!.ask(address, archiveServiceV1.archivedEntries, request, PAGE_TIMEOUT_MS);
       if (this.closed) throw new TidelineError('shutting-down', 'the view is closed');
       if (onlyIfComplete && !page.isComplete) return null;
-      this.wasShared = page.snapshot !== null && (await this.record.isSharedWith(page.snapshot));
-      if (this.wasShared) return { ...page, cursor: null };
+      if (page.snapshot !== null && (await this.record.isSharedWith(page.snapshot))) return { ...page, cursor: null };
       await this.archive(page.entries);
       // Entries of later pages were removed at that time or later.
       if (onlyIfComplete && this.end === end) this.archivedUntil = page.entries.at(-1)?.expiresAt ?? this.archivedUntil;
@@ -243,7 +253,8 @@ export class ArchiveCopy {
     if (this.end !== end) return;
     this.archivedUntil = null;
     this.problem = null;
-    this.record.copied({ isComplete: isComplete && !this.wasShared });
+    this.record.copied({ isComplete });
+    if (!isComplete) this.mergedAtMs = this.options.clock.monotonicMs();
     const what = isComplete
       ? 'the archive is complete'
       : 'no host has a complete archive, and this one has now what there is';

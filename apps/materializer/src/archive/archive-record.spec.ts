@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { TidelineError } from '#kernel';
+import { notePathOf, snapshotFilesIn, snapshotFolderOf, snapshotSourcesIn } from '#snapshots';
 import { FailingArchive, put, startHosts, type Host, type Name } from '../testing/hosts-with-archives.js';
 
 const cleanups: (() => Promise<void> | void)[] = [];
@@ -30,6 +31,8 @@ const withArchives = async (names: readonly Name[], { isShared = false } = {}) =
 
 const problemsOf = ({ views }: Host): string[] => views.hosted.problems.map(({ code, detail }) => `${code}: ${detail}`);
 
+const GAP = expect.stringMatching(/^archive-gap: /);
+
 describe('an archive whose database has lost entries', () => {
   test.each(['stopped', 'running'])('gets them back from another host, if it was %s meanwhile', async (state) => {
     const { time, hosts, host, restore, archive, archived } = await withArchives(['one', 'two']);
@@ -51,6 +54,63 @@ describe('an archive whose database has lost entries', () => {
     expect(problemsOf(one)).toEqual([expect.stringMatching(/^archive-gap: .* expired between /)]);
   });
 
+  test('is reported by both hosts if both databases have lost them', async () => {
+    const { time, disks, hosts, host } = await withArchives(['one', 'two']);
+    await hosts[0].crash();
+    await hosts[1].crash();
+    disks.one.archive = new FailingArchive(time);
+    disks.two.archive = new FailingArchive(time);
+    const both = [await host('one'), await host('two')];
+    await time.advance(10_000);
+    expect(both.map(problemsOf)).toEqual([[GAP], [GAP]]);
+  });
+
+  test('is noticed by an idle host, also if they were archived after its last snapshot', async () => {
+    const { time, disks, hosts, append } = await withArchives(['one']);
+    const restore = disks.one.archive.dump();
+    await append(put('third', '1', 500));
+    await time.advance(10_000);
+    expect(problemsOf(hosts[0])).toEqual([]);
+    restore();
+    await time.advance(70_000);
+    expect(problemsOf(hosts[0])).toEqual([GAP]);
+  });
+
+  test('is still reported after a start from a snapshot that is older than the discovery', async () => {
+    const { time, hosts, host, restore } = await withArchives(['one']);
+    restore();
+    await time.advance(130_000);
+    await hosts[0].crash();
+    expect(problemsOf(await host('one'))).toEqual([GAP]);
+  });
+
+  test('is not overlooked because the notes could not be read at the start', async () => {
+    const { time, disks, hosts, host, restore } = await withArchives(['one']);
+    await hosts[0].crash();
+    restore();
+    const { fileSystem } = disks.one;
+    const healthy = fileSystem.openSync.bind(fileSystem);
+    fileSystem.openSync = (path, options) => {
+      if (path.endsWith('.json')) throw Object.assign(new Error('EIO'), { code: 'EIO' });
+      return healthy(path, options);
+    };
+    const one = await host('one');
+    fileSystem.openSync = healthy;
+    await time.advance(5000);
+    // The log is whole here, so the host archives the entries again.
+    expect([disks.one.archive.entries.length, problemsOf(one)]).toEqual([2, []]);
+  });
+
+  test('is reported although the newest note is gone', async () => {
+    const { disks, time, hosts, host } = await withArchives(['one']);
+    await hosts[0].crash();
+    const { fileSystem } = disks.one;
+    const [source] = snapshotSourcesIn(fileSystem, '/snapshots');
+    fileSystem.unlinkSync(notePathOf(snapshotFilesIn(fileSystem, snapshotFolderOf('/snapshots', source))[0].path));
+    disks.one.archive = new FailingArchive(time);
+    expect(problemsOf(await host('one'))).toEqual([GAP]);
+  });
+
   test('is reported by a sole host for a week, also after restarts, while the view serves', async () => {
     const { time, disks, hosts, host, get, list, snapshot, append } = await withArchives(['one']);
     await hosts[0].crash();
@@ -67,6 +127,24 @@ describe('an archive whose database has lost entries', () => {
     time.wallMs = () => now + 7 * 24 * 3_600_000;
     expect(problemsOf(one)).toEqual([]);
   });
+});
+
+test('hosts that move to one shared database in turn report no gap', async () => {
+  const { time, disks, hosts, host, archived, append, snapshot } = await withArchives(['one', 'two']);
+  await hosts[0].crash();
+  disks.one.archive = new FailingArchive(time);
+  const one = await host('one');
+  await snapshot(one);
+  await time.advance(6000);
+  // The second host's last note is later than the first host's progress.
+  await append(put('live', 'third'));
+  await time.advance(10);
+  await snapshot(hosts[1]);
+  await hosts[1].crash();
+  disks.two.archive = disks.one.archive;
+  const two = await host('two');
+  await time.advance(10_000);
+  expect([(await archived('two')).length, problemsOf(one), problemsOf(two)]).toEqual([2, [], []]);
 });
 
 test('while the database is down, a view with an archive starts and takes snapshots, and its archive is whole afterwards', async () => {

@@ -1,4 +1,5 @@
-import type { Archive } from '#catalog';
+import { isDeepStrictEqual } from 'node:util';
+import type { Archive, ArchiveProgress } from '#catalog';
 import { asLogTime, type Clock, type LogTime, type Offset } from '#kernel';
 import { archiveNameOf, type ArchiveGap, type ArchiveState, type SnapshotSource } from '#snapshots';
 
@@ -15,7 +16,10 @@ export interface ArchiveRecordOptions {
 /**
  * Finds out whether the database still has what this host has archived of a partition. With each snapshot, the host records in the database
  * up to which log time the archive is filled, and then puts that time into the snapshot's note. So if the database has an earlier time than
- * the note, it was replaced or restored, and it lacks the entries in between.
+ * the note, it was replaced or restored, and it lacks the entries in between. A running host also records its progress between snapshots.
+ *
+ * The first progress after a loss wipes out the evidence for it. So a gap goes into the database in the same write, where a restarted host
+ * and all that share the database find it.
  */
 export class ArchiveRecord {
   /** The time that the database must have; null if it need not have any. */
@@ -23,6 +27,8 @@ export class ArchiveRecord {
   /** A loss that another host's archive may still fill. */
   private suspected: ArchiveGap | null = null;
   private lastGap: ArchiveGap | null = null;
+  /** The rows of the last comparison. */
+  private rows: readonly ArchiveProgress[] = [];
 
   constructor(private readonly options: ArchiveRecordOptions) {}
 
@@ -46,10 +52,14 @@ export class ArchiveRecord {
     const expected = this.recorded ?? 0;
     const progress = await archive.progress(archiveNameOf(source), source.partition);
     const filledUntil = asLogTime(Math.max(0, ...progress.map(({ archivedUntil }) => archivedUntil)));
+    this.rows = progress;
+    for (const { gap } of progress) if (gap && gap.until > (this.lastGap?.until ?? -1)) this.lastGap = gap;
     const hasLost = filledUntil < expected;
-    if (hasLost) {
-      this.recorded = filledUntil;
-      this.suspected = { from: filledUntil, until: logTime, foundAt: clock.wallMs() };
+    if (hasLost) this.recorded = filledUntil;
+    // A view that is behind the database will archive the lost entries again.
+    if (hasLost && filledUntil <= logTime) {
+      const from = asLogTime(Math.min(filledUntil, this.gap?.from ?? Infinity));
+      this.suspected = { from, until: logTime, foundAt: clock.wallMs() };
     }
     return { filledUntil, hasLost };
   }
@@ -60,10 +70,12 @@ export class ArchiveRecord {
     this.suspected = null;
   }
 
-  /** Records that all entries removed before `archivedUntil` are archived, for the snapshot at this offset. Rejects if the database fails. */
+  /** Records that all entries removed before `archivedUntil` are archived, as of this offset. Rejects if the database fails. */
   async record(offset: Offset, archivedUntil: LogTime): Promise<void> {
     const { archive, source, host } = this.options;
-    await archive.noteProgress(archiveNameOf(source), source.partition, { host, offset, archivedUntil });
+    const progress = { host, offset, archivedUntil, ...(this.lastGap !== null && { gap: this.lastGap }) };
+    if (!this.rows.some((row) => isDeepStrictEqual(row, progress)))
+      await archive.noteProgress(archiveNameOf(source), source.partition, progress);
     this.recorded = asLogTime(Math.max(this.recorded ?? 0, archivedUntil));
   }
 

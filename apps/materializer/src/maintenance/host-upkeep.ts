@@ -173,7 +173,7 @@ const archivedEntriesOf = async (
     throw new TidelineError('not-ready', `${name} has entries on their way to its archive`);
   // A host must not vouch for an archive that its database has lost since its last snapshot.
   if (request.cursor === null) await copy?.check(view);
-  const isComplete = copy?.isComplete ?? true;
+  const isComplete = copy?.vouchesFrom(request.from) ?? true;
   const page = await archivePageOf(archive, request);
   const [newest] = store.offsets(source);
   return { isComplete, snapshot: newest === undefined ? null : { host: store.host, offset: newest }, ...page };

@@ -67,6 +67,8 @@ export interface ReadFailure {
 export interface SnapshotEntry extends SnapshotSource, SnapshotFile, SnapshotSummary, SnapshotNote {
   readonly host: string;
   readonly failure: ReadFailure | null;
+  /** Why the note cannot be read now. Null if it was read, is missing or is damaged. */
+  readonly noteError: TidelineError | null;
   /** True if the snapshot is not wrong and has no failure. Only such a snapshot lets the log be trimmed, or replaces an older one. */
   readonly verified: boolean;
 }
@@ -180,7 +182,10 @@ export class SnapshotStore {
   private entriesOf(source: SnapshotSource): SnapshotEntry[] {
     const { fileSystem, host, clock } = this.options;
     const { topicId, view, partition } = source;
-    return snapshotFilesIn(fileSystem, this.folder(source)).map((file) => {
+    const files = snapshotFilesIn(fileSystem, this.folder(source));
+    const notes = files.map((file) => this.noteOf(file));
+    const recorded = notes.flatMap(({ note }) => note?.archivedUntil ?? []);
+    return files.map((file, index) => {
       let failure = this.failures.get(file.path) ?? null;
       let summary: Omit<SnapshotSummary, 'offset'> = NO_SUMMARY;
       try {
@@ -188,9 +193,10 @@ export class SnapshotStore {
       } catch (error) {
         failure ??= this.failureOf(error);
       }
-      // Without a note, the host asks the others whether its archive lacks entries.
-      const note = this.noteOf(file) ?? {
+      // Without a note, the host asks the others whether its archive lacks entries. Any note tells what the database must have.
+      const note = notes[index].note ?? {
         ...NO_ARCHIVE,
+        archivedUntil: recorded.length === 0 ? null : asLogTime(Math.max(...recorded)),
         archiveIncomplete: true,
         createdAt: Math.min(summary.logTime, clock.wallMs()),
       };
@@ -205,16 +211,18 @@ export class SnapshotStore {
         ...file,
         isWrong,
         failure,
+        noteError: notes[index].error,
         verified: !isWrong && failure === null,
       };
     });
   }
 
-  private noteOf({ path }: SnapshotFile): SnapshotNote | null {
+  private noteOf({ path }: SnapshotFile): { readonly note: SnapshotNote | null; readonly error: TidelineError | null } {
     try {
-      return readNote(this.options.fileSystem, path);
-    } catch {
-      return null;
+      return { note: readNote(this.options.fileSystem, path), error: null };
+    } catch (error) {
+      const message = `${notePathOf(path)}: ${toTidelineError(error).message}`;
+      return { note: null, error: new TidelineError('not-ready', message, { cause: error }) };
     }
   }
 
@@ -230,7 +238,10 @@ export class SnapshotStore {
     const { fileSystem, report } = this.options;
     const folder = this.folder(source);
     if (this.earlier === null || this.known.has(folder)) return;
-    const files = snapshotFilesIn(fileSystem, folder).filter((file) => !file.isWrong && this.noteOf(file) === null);
+    const files = snapshotFilesIn(fileSystem, folder).filter((file) => {
+      const { note, error } = this.noteOf(file);
+      return !file.isWrong && note === null && error === null;
+    });
     if (files.length === 0) return;
     const notes = await this.earlier.notesOf(source, folder);
     // One failed read made those releases reject all snapshots. So if they have left none, the checksums decide.

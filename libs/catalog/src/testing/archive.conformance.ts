@@ -56,6 +56,13 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       expect(await archive.progress('progress', asPartitionId(1))).toEqual([]);
     });
 
+    test('keeps a gap with the progress', async () => {
+      const gap = { from: asLogTime(10), until: asLogTime(20), foundAt: 30 };
+      const progress = { host: 'a', offset: asOffset(1), archivedUntil: asLogTime(20), gap };
+      await archive.noteProgress('gap', asPartitionId(0), progress);
+      expect(await archive.progress('gap', asPartitionId(0))).toEqual([progress]);
+    });
+
     /** Reads all pages of a query. */
     async function readAll(query: Parameters<Archive['query']>[0]): Promise<ArchivedEntry[]> {
       const entries: ArchivedEntry[] = [];

@@ -105,6 +105,17 @@ export class InMemoryArchive implements Archive {
       this.#progress.set(view, ofView.set(id, progress));
   }
 
+  /** All entries of all views. */
+  get entries(): ArchivedEntry[] {
+    return [...this.#entries.values()].map(({ entry }) => entry);
+  }
+
+  /** Returns the furthest progress of any host in the partition, or 0. */
+  filledUntil(view: string, partition: PartitionId): number {
+    const rows = [...(this.#progress.get(view) ?? [])].filter(([id]) => id.startsWith(`${partition} `));
+    return Math.max(0, ...rows.map(([, { archivedUntil }]) => archivedUntil));
+  }
+
   /** Returns a function that puts the archive back into its present state, as the restore of a database does. */
   dump(): () => void {
     const entries = [...this.#entries];

@@ -362,6 +362,8 @@ export class StartSources {
     request.reading(candidate.name, candidate.offset);
     let from: SnapshotBytes | null = null;
     try {
+      // Without its note, the host would not notice a loss in the archive, and its next snapshot would wipe out the evidence.
+      if (mapOptions.archive && candidate.own?.noteError) throw candidate.own.noteError;
       from = candidate.open();
       const view = await this.viewOf(await loadSnapshot(from, mapOptions, request));
       if (view.offset !== candidate.offset) throw new TidelineError('storage-damaged', 'it is of another offset');
