@@ -5,6 +5,7 @@ import { PeerHosts } from '../../apps/materializer/src/other-hosts/peer-hosts.js
 import { serveViewQuery } from '../../apps/materializer/src/serve-view-query.js';
 import { SnapshotStore } from '../../apps/materializer/src/snapshots/snapshot-store.js';
 import { ViewHost } from '../../apps/materializer/src/view-host.js';
+import { SNAPSHOTS_KEPT, SnapshotFilesChecker } from './checkers/snapshot-files.js';
 import { watchAssertions } from './checkers/view-assertions.js';
 import type { ViewDeclaration } from '#views';
 import { derivedViewsOn } from './checkers/derived-views.js';
@@ -41,7 +42,7 @@ import type { Replica } from './observer.js';
 import { THINGS } from './place.js';
 import { regionOf } from './regions.js';
 import { sendMalformedBytes } from './malformed-bytes.js';
-import { SimulatedArchive } from './simulated-archive.js';
+import { SimulatedArchive, type ArchiveDatabase } from './simulated-archive.js';
 import { simulatedRedis } from './simulated-redis.js';
 import { must } from './violation.js';
 import type { World } from './world.js';
@@ -60,6 +61,7 @@ const COUNT_MS = 1000;
  */
 export class Machine {
   readonly disk: SimulatedDisk;
+  readonly snapshotFiles: SnapshotFilesChecker;
   /** The error of this machine's wall clock, which faults may change at any time. */
   wallOffsetMs = 0;
   private suspendedMs = 0;
@@ -104,6 +106,7 @@ export class Machine {
       rng.fork(),
       { ...swarm.disk, directWrites: swarm.directWrites },
     );
+    this.snapshotFiles = new SnapshotFilesChecker(id, this.disk);
     this.rate = 1 + swarm.driftMax * (1 - (2 * rng.nextU32()) / 2 ** 32);
   }
 
@@ -113,6 +116,11 @@ export class Machine {
 
   get region(): string {
     return regionOf(this.id, this.world.swarm);
+  }
+
+  /** The database of its archive; undefined in a run without one. */
+  get database(): ArchiveDatabase | undefined {
+    return this.world.archives[this.world.swarm.archive === 'own' ? this.id - 1 : 0];
   }
 
   get address(): string {
@@ -336,7 +344,7 @@ export class Machine {
     this.watchFolders(directory);
     const log = this.startLog(environment, directory);
     const { commandLog } = log;
-    const database = world.archives[swarm.archive === 'own' ? id - 1 : 0];
+    const { database } = this;
     const archive = database && new SimulatedArchive(database, scheduler, this.rng.fork());
     const views = new ViewHost({
       node: id,
@@ -537,11 +545,12 @@ export class Machine {
       fileSystem: this.disk,
       directory: `${DATA}/snapshots`,
       host: `node ${id}`,
-      kept: 2,
+      kept: SNAPSHOTS_KEPT,
       clock,
       scheduler,
       report: (message) => world.trace.note(`node ${id}: ${message}`),
     });
+    this.snapshotFiles.watch(store);
     const peers = new PeerHosts({
       transport,
       clock,

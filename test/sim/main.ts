@@ -6,6 +6,7 @@
  *     npm run sim -- --seeds 200 --mutant ack-before-sync      with a defect: it must be found
  *     npm run sim -- --scenario part-kill [--seeds 10]         a scenario, or all
  *     npm run sim -- --seeds 300 --nodes 3                     clusters of that size only
+ *     npm run sim -- --seeds 300 --snapshots                   always with snapshots, their faults and losses of the archive
  *     npm run sim -- --nodes --seeds 50 [--only split]         whole nodes, with the life test's application and chores
  *     npm run sim -- --nodes --seed 42 --verbose               one of those, with the logs of all processes
  *     npm run sim -- --intake --seeds 50 [--only failover]     whole nodes that follow a database in memory
@@ -59,6 +60,7 @@ const { values: options } = parseArgs({
     time: { type: 'boolean', default: false },
     restarts: { type: 'boolean', default: false },
     verify: { type: 'boolean', default: false },
+    snapshots: { type: 'boolean', default: false },
     only: { type: 'string' },
     verbose: { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
@@ -101,6 +103,7 @@ if (mutant !== undefined && !Object.hasOwn(mutants, mutant)) reject(`mutants: ${
 const nodes = integerOption('nodes');
 if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to ${NODES_MAX}`);
 if (isWhole && scenario !== undefined) reject('whole nodes have chores instead of scenarios: see --only');
+if (isWhole && options.snapshots) reject('--snapshots is not for whole nodes');
 if (!isWhole && (options.only !== undefined || options.verbose))
   reject('--only and --verbose need --nodes, --intake, --outlet, --follow, --publish, --time, --restarts or --verify');
 const root = join(import.meta.dirname, '..', '..', '..');
@@ -125,6 +128,7 @@ const runsOfCore = async (): Promise<Runs> => {
     scenarioNames: scenario === 'all' ? Object.keys(SCENARIOS) : [scenario],
     run: (seed, scenarioName) => {
       const given = {
+        snapshots: options.snapshots,
         ...(nodes === null ? {} : { nodes }),
         ...(mutant === undefined ? {} : { mutant: mutant as MutantName }),
         ...(scenarioName === undefined ? {} : { script: SCENARIOS[scenarioName as keyof typeof SCENARIOS] }),
@@ -203,7 +207,10 @@ const replay = (seed: number, scenarioName: string | undefined): string =>
   Object.entries({ seed, nodes: options.nodes, mutant, scenario: scenarioName, only: options.only })
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `--${name} ${/^[\w-]+$/.test(String(value)) ? value : JSON.stringify(value)}`)
-    .reduce((command, option) => `${command} ${option}`, `npm run sim --${isWhole ? ` --${kind}` : ''}`);
+    .reduce(
+      (command, option) => `${command} ${option}`,
+      `npm run sim --${isWhole ? ` --${kind}` : ''}${options.snapshots ? ' --snapshots' : ''}`,
+    );
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);

@@ -16,6 +16,7 @@ export interface Replacement {
 }
 
 const SIMULATED_DISK = 'libs/storage/src/testing/simulated-disk.js';
+const SNAPSHOT_STORE = 'apps/materializer/src/snapshots/snapshot-store.js';
 const SPLITS = 'libs/cluster/src/splits.js';
 const TOPIC_BOOKMARKS = 'apps/materializer/src/partition/sending/topic-bookmarks.js';
 
@@ -349,6 +350,19 @@ export const MUTANTS = {
       find: 'if (copy !== null && archive !== undefined)',
       replace: 'if (false)',
     },
+  ],
+  'unread-snapshots-are-wrong': [
+    {
+      file: SNAPSHOT_STORE,
+      find: 'this.failures.set(path, failure);',
+      replace: 'this.failures.set(path, failure); this.setAside(path);',
+    },
+  ],
+  'unread-snapshots-are-kept-ones': [
+    { file: SNAPSHOT_STORE, find: 'other.verified && other.offset >= offset', replace: 'other.offset >= offset' },
+  ],
+  'archive-progress-not-compared': [
+    { file: 'apps/materializer/src/archive/archive-record.js', find: 'filledUntil < expected', replace: 'false' },
   ],
   'any-directory-is-taken': [
     { file: 'libs/cluster/src/metadata-leader.js', find: 'known !== beat.directory', replace: 'false' },

@@ -1,4 +1,5 @@
 import type { Rng } from '#kernel';
+import { ArchiveFaults } from './faults/archive-faults.js';
 import { DirectoryFaults } from './faults/directory-faults.js';
 import { DiskFaults } from './faults/disk-faults.js';
 import type { Faults, Scene } from './faults/faults.js';
@@ -6,6 +7,7 @@ import { JournalFaults } from './faults/journal-faults.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { OperatorFaults } from './faults/operator-faults.js';
 import { ProcessFaults } from './faults/process-faults.js';
+import { SnapshotFaults } from './faults/snapshot-faults.js';
 import { FAULT_KINDS, between, oneOf, type FaultKind } from './swarm.js';
 import type { World } from './world.js';
 
@@ -13,7 +15,14 @@ import type { World } from './world.js';
 const RESTART_MS = 500;
 
 /** Every fault has a method in one of these classes. */
-type AllFaults = ProcessFaults & NetworkFaults & DiskFaults & JournalFaults & DirectoryFaults & OperatorFaults;
+type AllFaults = ProcessFaults &
+  NetworkFaults &
+  DiskFaults &
+  JournalFaults &
+  DirectoryFaults &
+  OperatorFaults &
+  SnapshotFaults &
+  ArchiveFaults;
 
 /** Injects faults at the swarm's rates until it is stopped, and then heals them. */
 export class Nemesis {
@@ -35,6 +44,8 @@ export class Nemesis {
       new DiskFaults(scene),
       new JournalFaults(scene),
       new DirectoryFaults(scene),
+      new SnapshotFaults(scene),
+      new ArchiveFaults(scene),
       this.operators,
     ];
     for (const kind of FAULT_KINDS) if (world.swarm.everyMs[kind] > 0) this.plan(kind);
@@ -57,7 +68,7 @@ export class Nemesis {
     this.scene.isOver = true;
     world.trace.note('no more faults');
     world.network.calm();
-    for (const database of world.archives) database.isAway = false;
+    for (const database of world.archives) database.isAway = database.isBeingRestored = false;
     for (const machine of world.machines) {
       const { disk } = machine;
       world.queue.resume(machine.id);

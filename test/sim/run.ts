@@ -10,7 +10,7 @@ import { LostDisks } from './lost-disks.js';
 import { COURSES, LostHome, type Course } from './lost-home.js';
 import type { MutantName } from './mutants.js';
 import { Nemesis } from './nemesis.js';
-import { drawSwarm, type FaultKind, type Swarm } from './swarm.js';
+import { drawSwarm, type FaultKind, type Swarm, type SwarmWishes } from './swarm.js';
 import { RetainingClient } from './retaining-client.js';
 import { ScriptClient } from './script-client.js';
 import { Tailer } from './tailer.js';
@@ -55,9 +55,9 @@ const COURSE_OF: Partial<Record<MutantName, Course>> = {
 /** One seed in this many loses its home region. */
 const LOST_HOME_EVERY = 8;
 
-const losesHome = (seed: number, { mutant, script, nodes }: Parameters<typeof runSeed>[1] = {}): boolean => {
+const losesHome = (seed: number, { mutant, script, nodes, snapshots }: Parameters<typeof runSeed>[1] = {}): boolean => {
   if (mutant !== undefined) return COURSE_OF[mutant] !== undefined;
-  return script === undefined && nodes === undefined && seed % LOST_HOME_EVERY === LOST_HOME_EVERY - 2;
+  return script === undefined && nodes === undefined && !snapshots && seed % LOST_HOME_EVERY === LOST_HOME_EVERY - 2;
 };
 
 const runLostHome = (seed: number, swarm: Swarm, rng: SeededRng, given?: Course): RunResult => {
@@ -92,9 +92,12 @@ const runLostHome = (seed: number, swarm: Swarm, rng: SeededRng, given?: Course)
 const SALVAGE_MUTANTS: readonly MutantName[] = ['salvage-skips-no-offsets', 'unfinished-salvage-starts'];
 const LOST_DISKS_EVERY = 16;
 
-const losesDisks = (seed: number, { mutant, script, nodes }: Parameters<typeof runSeed>[1] = {}): boolean => {
+const losesDisks = (
+  seed: number,
+  { mutant, script, nodes, snapshots }: Parameters<typeof runSeed>[1] = {},
+): boolean => {
   if (mutant !== undefined) return SALVAGE_MUTANTS.includes(mutant);
-  return script === undefined && nodes === undefined && seed % LOST_DISKS_EVERY === 3;
+  return script === undefined && nodes === undefined && !snapshots && seed % LOST_DISKS_EVERY === 3;
 };
 
 const runLostDisks = (seed: number, swarm: Swarm, rng: SeededRng): RunResult => {
@@ -126,12 +129,12 @@ const failureOf = (error: unknown, trace: Trace | undefined): RunResult['failure
 /** Runs one seed, from the first start to the last check. It is synchronous, and must not be called within a promise reaction. */
 export const runSeed = (
   seed: number,
-  options: { readonly mutant?: MutantName; readonly script?: Script | HomeScript; readonly nodes?: number } = {},
+  options: SwarmWishes & { readonly script?: Script | HomeScript } = {},
 ): RunResult => {
   forgetViolations();
   Object.assign(BLOCK_SIZES, TINY_BLOCKS);
   const root = new SeededRng(seed);
-  const drawn = drawSwarm(root.fork(), options.mutant ?? null, options.nodes ?? null);
+  const drawn = drawSwarm(root.fork(), options);
   const swarm = options.script?.swarm(drawn) ?? drawn;
   const { script, mutant } = options;
   if (script !== undefined && 'course' in script) return runLostHome(seed, swarm, root.fork(), script.course);
@@ -211,6 +214,9 @@ export const runSeed = (
       retentionChanges: retaining?.checker?.changes ?? 0,
       removedWaiting: world?.removedEntries.waiting ?? 0,
       removedArchived: world?.removedEntries.archived ?? 0,
+      ...world?.archiveLosses.seen,
+      damagedSnapshots: world?.machines.reduce((total, { snapshotFiles }) => total + snapshotFiles.damages, 0) ?? 0,
+      failedSnapshotReads: world?.machines.reduce((total, { disk }) => total + disk.refusedReads, 0) ?? 0,
       commands:
         world === null ? 0 : [...world.references.values()].reduce((total, { types }) => total + types.commands, 0),
       tailed: tailers.reduce((total, tailer) => total + tailer.checker.batches, 0),

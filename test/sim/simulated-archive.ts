@@ -15,10 +15,14 @@ const LOST_RATE = 0.05;
 /** A database that outlives the processes that write to it. */
 export class ArchiveDatabase {
   isAway = false;
+  isBeingRestored = false;
   readonly rows: InMemoryArchive;
+  /** Takes the database back to its first, empty state. */
+  readonly empty: () => void;
 
   constructor(wallMs: () => number) {
     this.rows = new InMemoryArchive({ wallMs, monotonicMs: wallMs });
+    this.empty = this.rows.dump();
   }
 }
 
@@ -60,7 +64,8 @@ export class SimulatedArchive implements Archive {
 
   private async ask<T>(run: (rows: InMemoryArchive) => Promise<T>): Promise<T> {
     await this.trip();
-    if (this.database.isAway) throw new TidelineError('not-ready', 'the database of the archive is away');
+    if (this.database.isAway || this.database.isBeingRestored)
+      throw new TidelineError('not-ready', 'the database of the archive is away');
     const answer = await run(this.database.rows);
     await this.trip();
     if (randomChance(this.rng, LOST_RATE)) throw new TidelineError('connection-lost', 'the answer of the archive');

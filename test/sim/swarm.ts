@@ -120,6 +120,9 @@ export const FAULT_KINDS = [
   'home',
   'journalSwitch',
   'journalDamage',
+  'snapshotDamage',
+  'snapshotReads',
+  'archiveLoss',
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
@@ -138,8 +141,16 @@ const SMALL_JOURNAL: JournalLimits = {
   soloAppendsMax: Infinity,
 };
 
-/** `size` is the number of nodes; null draws it, too. */
-export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | null = null): Swarm => {
+export interface SwarmWishes {
+  readonly mutant?: MutantName;
+  /** The number of nodes. */
+  readonly nodes?: number;
+  /** True gives the run snapshots, and all faults of them and of the archive. */
+  readonly snapshots?: boolean;
+}
+
+/** Draws all that is not wished for. */
+export const drawSwarm = (rng: Rng, { mutant, nodes: size, snapshots = false }: SwarmWishes = {}): Swarm => {
   const drawn = oneOf(rng, [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 6, NODES_MAX]);
   const nodes = size ?? drawn;
   const sometimes = (chance: number, min: number, max: number): number =>
@@ -177,6 +188,9 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     home: 0,
     journalSwitch: 0,
     journalDamage: 0,
+    snapshotDamage: 0,
+    snapshotReads: 0,
+    archiveLoss: 0,
   };
   const slow = randomChance(rng, 0.3);
   const swarm: Swarm = {
@@ -221,7 +235,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     electionTimeoutMs: oneOf(rng, [500, 1000]),
     readLease: randomChance(rng, 0.4),
     directWrites: oneOf(rng, ['done', 'done', 'refused-at-open', 'refused-at-write'] as const),
-    snapshotEveryMs: randomChance(rng, 0.5) ? between(rng, 1000, 8000) : 0,
+    snapshotEveryMs: randomChance(rng, 0.5) || snapshots ? between(rng, 1000, 8000) : 0,
     journal: SMALL_JOURNAL,
     archive: 'none',
     evictions: false,
@@ -230,7 +244,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     replaceAfterMs: 600_000,
     batchBytesMax: oneOf(rng, [1, REQUEST_BYTES_MAX]),
   };
-  if (mutant !== null) return forMutant(swarm, mutant, rng);
+  if (mutant !== undefined) return forMutant(swarm, mutant, rng);
   // A new step goes last, so that the earlier ones draw the same for each seed.
   const steps = [
     withArchive,
@@ -243,6 +257,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     withSplits,
     withChain,
     withJournal,
+    withSnapshotFaults(snapshots ? 1 : 0.5),
   ];
   return steps.reduce((sofar, step) => step(sofar, rng), swarm);
 };
@@ -343,6 +358,17 @@ const withJournal = (swarm: Swarm, rng: Rng): Swarm => ({
     journalDamage: randomChance(rng, 0.3) ? between(rng, 3000, 12_000) : 0,
   },
 });
+
+/** Only snapshots record how far an archive is filled, so its database is lost only in runs that have them. */
+const withSnapshotFaults =
+  (chance: number) =>
+  (swarm: Swarm, rng: Rng): Swarm => {
+    if (swarm.snapshotEveryMs === 0) return swarm;
+    const snapshotDamage = randomChance(rng, chance) ? between(rng, 1000, 6000) : 0;
+    const snapshotReads = randomChance(rng, chance) ? between(rng, 2000, 10_000) : 0;
+    const archiveLoss = randomChance(rng, chance) && swarm.archive !== 'none' ? between(rng, 1000, 4000) : 0;
+    return { ...swarm, everyMs: { ...swarm.everyMs, snapshotDamage, snapshotReads, archiveLoss } };
+  };
 
 /** Adds the faults and settings that a mutant needs to show. */
 const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
@@ -557,6 +583,16 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
       return { ...moving(base, rng), archive: 'shared', evictions: true, snapshotEveryMs: 1500 };
     case 'archives-not-copied':
       return { ...moving(base, rng), archive: 'own', snapshotEveryMs: 1500 };
+    case 'unread-snapshots-are-wrong':
+    case 'unread-snapshots-are-kept-ones':
+      return { ...base, snapshotEveryMs: 1500, everyMs: { ...without(FAULT_KINDS), snapshotReads: 2000 } };
+    case 'archive-progress-not-compared':
+      return {
+        ...base,
+        archive: oneOf(rng, ['shared', 'own'] as const),
+        snapshotEveryMs: 1500,
+        everyMs: { ...without(FAULT_KINDS), archiveLoss: 2000 },
+      };
     case 'stale-reads-without-a-floor':
       return moving(more('pause', 'partition'), rng);
     case 'read-without-round':

@@ -17,6 +17,7 @@ import { encodeBatch, peerServiceV1, type RecordInput } from '#wire';
 import { decodePeerFrame } from '../../libs/replica/src/testing/index.js';
 import { DiskDown } from '../../libs/storage/src/testing/index.js';
 import { ApplyNeverThrowsChecker } from './checkers/apply-never-throws.js';
+import { ArchiveLossesChecker } from './checkers/archive-losses.js';
 import { BoundsChecker } from './checkers/bounds.js';
 import { RemovedEntriesChecker } from './checkers/removed-entries.js';
 import { DurableAcknowledgementsChecker } from './checkers/durable-acknowledgements.js';
@@ -129,6 +130,7 @@ export class World {
   readonly monotonicReads = new MonotonicReadsChecker();
   readonly expiry: ExpiryChecker;
   readonly removedEntries = new RemovedEntriesChecker();
+  readonly archiveLosses = new ArchiveLossesChecker(this);
   readonly forwardedExpiries = new ForwardedExpiriesChecker(this);
   readonly keptAcknowledgements = new KeptAcknowledgementsChecker();
   readonly keptSuffix = new KeptSuffixChecker();
@@ -410,6 +412,7 @@ export class World {
       this.checkProjection(machine);
     }
     this.checkMonotonicReads();
+    this.archiveLosses.sample();
     this.foundingLevel.check();
     if (this.swarm.hasDerivedViews) (this.derivedViews ??= new DerivedViewsChecker(this, this.rng.fork())).sample();
     this.queue.after(SAMPLE_MS, 0, () => this.sample());
@@ -473,6 +476,7 @@ export class World {
     this.streams?.check();
     this.chain?.check();
     this.transactions?.check();
+    this.archiveLosses.end();
     for (const machine of this.machines) {
       if (machine.hasLostFirstDisk) for (const replica of machine.replicas) this.keptAcknowledgements.outcast(replica);
       if (machine.unusable !== null) continue;

@@ -15,6 +15,8 @@ interface Disks {
       readonly metadata: { readonly members: { readonly nodes: ReadonlyMap<NodeId, unknown> } };
     } | null;
     readonly disk: { files(suffix: string): string[] };
+    /** A node cannot know at once that a fault has removed a snapshot. */
+    readonly snapshotFiles: { readonly removed: ReadonlySet<string> };
     /** Whether the machine has lost its first disk. */
     readonly hasLostFirstDisk: boolean;
   }[];
@@ -48,8 +50,8 @@ export class NeededLogsChecker {
     this.trims++;
     if (!this.isComplete) return;
     const reaching = (id: NodeId): number => {
-      const { disk, hasLostFirstDisk } = this.world.machines[id - 1];
-      const snapshots = snapshotsOf(disk.files('.snap'), place.partition);
+      const { disk, snapshotFiles, hasLostFirstDisk } = this.world.machines[id - 1];
+      const snapshots = snapshotsOf([...disk.files('.snap'), ...snapshotFiles.removed], place.partition);
       return hasLostFirstDisk ? Number.POSITIVE_INFINITY : snapshots.filter((offset) => offset >= baseOffset).length;
     };
     const keep = (hosts: readonly NodeId[]): boolean =>

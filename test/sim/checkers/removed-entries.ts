@@ -16,6 +16,9 @@ export class RemovedEntriesChecker {
     this.written.set(key, { value, at });
   }
 
+  /** The keys whose entries a fault has taken from an archive. No read has to find them until `ArchiveLossesChecker` says so. */
+  readonly lost = new Set<string>();
+
   keys(): Iterable<string> {
     return this.written.keys();
   }
@@ -31,6 +34,7 @@ export class RemovedEntriesChecker {
     const written = this.written.get(key);
     if (written === undefined || written.at >= invokedAt) return;
     const found = entry ?? removed;
+    if (found === null && this.lost.has(key)) return;
     must(
       found !== null,
       29,

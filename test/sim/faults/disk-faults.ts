@@ -78,6 +78,7 @@ export class DiskFaults extends Faults {
     const end = Math.min(files.get(path)!, disk.durableBytes(path)?.length ?? 0);
     if (end < 64) return;
     victim.hasBadDisk = true;
+    victim.snapshotFiles.damaged(path);
     const position = randomBelow(rng, end);
     const pages = Math.floor(end / 4096);
     const page = randomBelow(rng, Math.max(1, pages));

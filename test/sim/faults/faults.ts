@@ -49,6 +49,16 @@ export abstract class Faults {
     });
   }
 
+  /** Kills the process within a moment, and starts it again. */
+  protected restartSoon(machine: Machine): void {
+    this.later(this.between(0, 300), () => {
+      if (!machine.isUp) return;
+      this.note(`the process of node ${machine.id} is killed`);
+      machine.kill();
+      this.restartLater(machine, this.between(50, 500));
+    });
+  }
+
   protected mayDamageVictim(): boolean {
     const { world, victim } = this;
     // With fewer than three voters, or voters that change, one bad disk may be one too many.

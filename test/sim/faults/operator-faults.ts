@@ -192,14 +192,4 @@ export class OperatorFaults extends Faults {
       (error: TidelineError) => this.note(`${what}: ${error.code}`),
     );
   }
-
-  archiveAway(): void {
-    const { archives } = this.world;
-    if (archives.length === 0) return;
-    const database = this.any(archives);
-    database.isAway = true;
-    this.later(this.between(500, 8000), () => {
-      database.isAway = false;
-    });
-  }
 }

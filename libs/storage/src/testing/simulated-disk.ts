@@ -78,6 +78,10 @@ export class SimulatedDisk implements FileSystem {
   operations = 0;
   /** The machine goes down in the middle of the operation with this number. */
   crashAtOperation: number | null = null;
+  /** While this is set, it is asked before a file is opened for reading or is read, and before a folder is listed. */
+  readErrorOf: ((path: string, call: 'open' | 'read' | 'list') => Error | null) | null = null;
+  /** The number of errors that `readErrorOf` has given. */
+  refusedReads = 0;
 
   private names = new Map<string, Inode>();
   private durableNames = new Map<string, Inode>();
@@ -176,8 +180,15 @@ export class SimulatedDisk implements FileSystem {
     this.failNext.read.push(code);
   }
 
-  /** Cancels the failures that `failNext…` has scheduled. */
+  private refusalOf(path: string, call: 'open' | 'read' | 'list'): Error | null {
+    const error = this.readErrorOf?.(path, call) ?? null;
+    if (error !== null) this.refusedReads++;
+    return error;
+  }
+
+  /** Cancels the failures that `failNext…` has scheduled, and those of `readErrorOf`. */
   forgetFailures(): void {
+    this.readErrorOf = null;
     for (const codes of Object.values(this.failNext)) codes.length = 0;
   }
 
@@ -305,6 +316,8 @@ export class SimulatedDisk implements FileSystem {
   }
 
   private drawError(kind: 'write' | 'sync' | 'read', path: string): Error | null {
+    const refusal = kind === 'read' ? this.refusalOf(path, kind) : null;
+    if (refusal !== null) return refusal;
     const rate = {
       write: this.faults.writeErrorRate,
       sync: this.faults.syncErrorRate,
@@ -332,6 +345,8 @@ export class SimulatedDisk implements FileSystem {
     if (this.down) throw new DiskDown();
     const { directWrites } = this.faults;
     if (options.direct && directWrites === 'refused-at-open') throw diskError('EINVAL', `no direct writes of ${path}`);
+    const refusal = options.readOnly ? this.refusalOf(path, 'open') : null;
+    if (refusal !== null) throw refusal;
     let inode = this.names.get(path);
     if (inode && options.create && options.exclusive) throw diskError('EEXIST', path);
     if (!inode) {
@@ -483,6 +498,8 @@ export class SimulatedDisk implements FileSystem {
   readdirSync(path: string): string[] {
     if (this.down) throw new DiskDown();
     if (!this.directories.has(path)) throw diskError(this.names.has(path) ? 'ENOTDIR' : 'ENOENT', path);
+    const refusal = this.refusalOf(path, 'list');
+    if (refusal !== null) throw refusal;
     return [...this.names.keys(), ...this.directories]
       .filter((name) => name.startsWith(path) && name !== path && name !== '/' && folderOf(name) === path)
       .map((name) => name.slice(name.lastIndexOf('/') + 1))
