@@ -76,10 +76,16 @@ describe('an archive whose database has lost entries', () => {
     expect(problemsOf(hosts[0])).toEqual([GAP]);
   });
 
-  test('is still reported after a start from a snapshot that is older than the discovery', async () => {
-    const { time, hosts, host, restore } = await withArchives(['one']);
+  test('is still reported after a restart, if no snapshot could be written since the discovery', async () => {
+    const { disks, hosts, host, restore, archive } = await withArchives(['one']);
     restore();
-    await time.advance(130_000);
+    const { fileSystem } = disks.one;
+    const healthy = fileSystem.renameSync.bind(fileSystem);
+    fileSystem.renameSync = () => {
+      throw Object.assign(new Error('EIO'), { code: 'EIO' });
+    };
+    for (const key of ['third', 'fourth']) await expect(archive(key)).rejects.toThrow('EIO');
+    fileSystem.renameSync = healthy;
     await hosts[0].crash();
     expect(problemsOf(await host('one'))).toEqual([GAP]);
   });
