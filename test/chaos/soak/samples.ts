@@ -24,7 +24,7 @@ const MEASURES: Readonly<Record<Measure, { readonly unit: 'KiB' | ''; readonly n
   buffers: { unit: 'KiB', noise: 256 },
   resident: { unit: 'KiB', noise: 16 * KIB },
   descriptors: { unit: '', noise: 4 },
-  timers: { unit: '', noise: 8 },
+  timers: { unit: '', noise: 4 },
   disk: { unit: 'KiB', noise: KIB },
   files: { unit: '', noise: 8 },
   metrics: { unit: '', noise: 8 },
