@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { TidelineError } from '#kernel';
-import { notePathOf, snapshotFilesIn, snapshotFolderOf, snapshotSourcesIn } from '#snapshots';
+import { archiveNameOf, notePathOf, snapshotFilesIn, snapshotFolderOf, snapshotSourcesIn } from '#snapshots';
 import { FailingArchive, put, startHosts, type Host, type Name } from '../testing/hosts-with-archives.js';
 
 const cleanups: (() => Promise<void> | void)[] = [];
@@ -115,6 +115,22 @@ describe('an archive whose database has lost entries', () => {
     fileSystem.unlinkSync(notePathOf(snapshotFilesIn(fileSystem, snapshotFolderOf('/snapshots', source))[0].path));
     disks.one.archive = new FailingArchive(time);
     expect(problemsOf(await host('one'))).toEqual([GAP]);
+  });
+
+  test("is reported by a host that starts from another host's snapshot", async () => {
+    const { time, disks, hosts, host } = await withArchives(['one', 'two'], { isShared: true });
+    await hosts[0].crash();
+    const { fileSystem } = disks.one;
+    const [source] = snapshotSourcesIn(fileSystem, '/snapshots');
+    for (const { path } of snapshotFilesIn(fileSystem, snapshotFolderOf('/snapshots', source))) {
+      const file = fileSystem.openSync(path, {});
+      file.truncateSync(0);
+      file.closeSync();
+    }
+    await disks.one.archive.remove(archiveNameOf(source));
+    const one = await host('one');
+    await time.advance(10_000);
+    expect(problemsOf(one)).toEqual([GAP]);
   });
 
   test('is reported by a sole host for a week, also after restarts, while the view serves', async () => {

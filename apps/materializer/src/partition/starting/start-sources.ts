@@ -100,6 +100,13 @@ const candidateOf = ({ info: { offset, host, bytes }, open }: PeerSnapshot): Can
   open,
 });
 
+/** Returns the archive's state for a start from another host's snapshot. This host's own notes still tell what its database must have. */
+const archiveBeside = (candidates: readonly Candidate[]): ArchiveState => {
+  const [newest] = candidates.flatMap(({ own }) => own ?? []).toSorted((a, b) => b.offset - a.offset);
+  const { archivedUntil, archiveGap } = newest ?? NO_ARCHIVE;
+  return { archivedUntil, archiveGap, archiveIncomplete: true };
+};
+
 /** The way of a child to its share of its parent's view. Inheritance implements it. */
 export interface ParentShare {
   readonly birth: { readonly fence: number };
@@ -287,7 +294,7 @@ export class StartSources {
       // If the log was lost or replaced, older snapshots do not belong to it either.
       if (!(await this.isWithinLog({ ...candidate, logTime: view.logTime }, candidates, request))) return null;
       const { name, own } = candidate;
-      return { view, name, archive: own ?? { ...NO_ARCHIVE, archiveIncomplete: true }, isFetched: own === null };
+      return { view, name, archive: own ?? archiveBeside(candidates), isFetched: own === null };
     }
     return null;
   }
