@@ -77,7 +77,9 @@ export class HostBackups implements ViewBackups {
       return archivePageOf(archive, request);
     }
     const page = await this.upkeep.archivedEntries(request);
-    if (!page.isComplete) throw new TidelineError('not-ready', `the archive of ${request.view} is still being copied`);
+    // A gap that no host can fill must not end the backups of all that is left.
+    if (views.get(request.view)?.partitions[request.partition]?.isArchiveComplete !== true)
+      throw new TidelineError('not-ready', `the archive of ${request.view} is still being copied`);
     return page;
   }
 }
