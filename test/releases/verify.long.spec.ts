@@ -2,6 +2,17 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from '@jest/globals';
+import { openCatalog } from '#catalog';
+import { asLogTime } from '#kernel';
+import {
+  NO_ARCHIVE,
+  archiveNameOf,
+  snapshotFilesIn,
+  snapshotFolderOf,
+  snapshotSourcesIn,
+  snapshotsDirectoryOf,
+  writeNote,
+} from '#snapshots';
 import { nodeFileSystem, type DirectoryReport } from '#storage';
 import { openMemberDirectory } from '../../libs/storage/src/testing/index.js';
 import { callTideline } from '../support/command-call.js';
@@ -54,6 +65,28 @@ describe('tideline verify', () => {
       code: 1,
       problems: [expect.stringMatching(/^damage: the archive .* is lost/)],
     });
+  });
+
+  test('names a catalog that is missing or older than the snapshots', async () => {
+    const dataDir = unpacked('0.6.0');
+    const directory = snapshotsDirectoryOf(dataDir);
+    const [source] = snapshotSourcesIn(nodeFileSystem, directory);
+    const [{ path, offset }] = snapshotFilesIn(nodeFileSystem, snapshotFolderOf(directory, source));
+    await writeNote(nodeFileSystem, path, { ...NO_ARCHIVE, createdAt: 1, archivedUntil: asLogTime(2000) });
+    const problemsAt = async (time: number): Promise<string[]> => {
+      const { archive, close } = await openCatalog(`sqlite:${join(dataDir, 'catalog.sqlite')}`);
+      await archive.noteProgress(archiveNameOf(source), source.partition, {
+        host: 'node 1',
+        offset,
+        archivedUntil: asLogTime(time),
+      });
+      await close();
+      return (await verify(dataDir)).problems;
+    };
+    expect(await problemsAt(1000)).toEqual([expect.stringContaining('the file is older than the snapshots')]);
+    expect(await problemsAt(2000)).toEqual([]);
+    rmSync(join(dataDir, 'catalog.sqlite'));
+    expect((await verify(dataDir)).problems).toEqual([expect.stringContaining('the file is missing')]);
   });
 
   test("reads the snapshots of a materializer's directory, which has no logs", async () => {

@@ -353,7 +353,7 @@ export const MUTANTS = {
   ],
   'unread-snapshots-are-wrong': [
     {
-      file: SNAPSHOT_STORE,
+      file: 'apps/materializer/src/snapshots/snapshot-list.js',
       find: 'this.failures.set(path, failure);',
       replace: 'this.failures.set(path, failure); this.setAside(path);',
     },

@@ -5,7 +5,8 @@ import { SNAPSHOT_PIECE_BYTES_MAX, type OfferedSnapshot } from '#wire';
 import { archivePageOf, type HostUpkeep, type HostUpkeepOptions } from './maintenance/host-upkeep.js';
 import type { PartitionStart } from './partition/starting/partition-start.js';
 import type { HeldVersions } from './projections/held-versions.js';
-import type { SnapshotEntry, SnapshotStore } from './snapshots/snapshot-store.js';
+import type { SnapshotEntry } from './snapshots/snapshot-list.js';
+import type { SnapshotStore } from './snapshots/snapshot-store.js';
 
 type Request<Name extends keyof ViewBackups> = Parameters<ViewBackups[Name]>[0];
 

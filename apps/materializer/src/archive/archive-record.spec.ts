@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
-import { TidelineError } from '#kernel';
+import { TidelineError, asLogTime, asOffset } from '#kernel';
 import { archiveNameOf, notePathOf, snapshotFilesIn, snapshotFolderOf, snapshotSourcesIn } from '#snapshots';
-import { FailingArchive, put, startHosts, type Host, type Name } from '../testing/hosts-with-archives.js';
+import { FailingArchive, VIEW, put, startHosts, type Host, type Name } from '../testing/hosts-with-archives.js';
 
 const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {
@@ -133,8 +133,8 @@ describe('an archive whose database has lost entries', () => {
     expect(problemsOf(one)).toEqual([GAP]);
   });
 
-  test('is reported by a sole host for a week, also after restarts, while the view serves', async () => {
-    const { time, disks, hosts, host, get, list, snapshot, append } = await withArchives(['one']);
+  test('is reported by a sole host for a week, also after restarts, while the view serves and is backed up', async () => {
+    const { time, log, disks, hosts, host, get, list, snapshot, append } = await withArchives(['one']);
     await hosts[0].crash();
     disks.one.archive = new FailingArchive(time);
     let one = await host('one');
@@ -145,6 +145,11 @@ describe('an archive whose database has lost entries', () => {
     await one.crash();
     one = await host('one');
     expect(problemsOf(one)).toEqual([expect.stringMatching(/^archive-gap: .* expired before /)]);
+    const part = { topicId: log.topics[0].id, view: VIEW, partition: 0 };
+    const range = { applied: asOffset(1), from: asLogTime(0), until: asLogTime(time.wallMs()), cursor: null };
+    expect(await time.until(one.views.reader.backups.readArchive({ ...part, topic: VIEW, ...range }))).toMatchObject({
+      entries: [],
+    });
     const now = time.wallMs();
     time.wallMs = () => now + 7 * 24 * 3_600_000;
     expect(problemsOf(one)).toEqual([]);

@@ -20,7 +20,8 @@ import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/starting/partition-start.js';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { SnapshotRounds } from './snapshot-rounds.js';
-import { infoOf, type SnapshotStore } from '../snapshots/snapshot-store.js';
+import { infoOf } from '../snapshots/snapshot-list.js';
+import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 
 export interface HostUpkeepOptions {
   /** Null: this host keeps no snapshots. */

@@ -5,7 +5,8 @@ import { versionServiceV1, type HeldVersion, type ViewPart } from '#wire';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import { loadSnapshot } from '../snapshots/snapshot-loader.js';
-import type { SnapshotEntry, SnapshotStore } from '../snapshots/snapshot-store.js';
+import type { SnapshotEntry } from '../snapshots/snapshot-list.js';
+import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { HostPlacement } from '../partition/placement.js';
 
 export interface HeldVersionsOptions {

@@ -1,6 +1,7 @@
+import { basename } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import { asOffset, asPartitionId, type Retention } from '#kernel';
-import { snapshotFilesIn, snapshotFolderOf } from '#snapshots';
+import { offsetOfName, snapshotFilesIn, snapshotFolderOf } from '#snapshots';
 import { removeTree } from '#storage';
 import { Apply, View, type ViewDeclaration } from '#views';
 import { Counts, World, event, type Count } from '../testing/projection-world.js';
@@ -103,6 +104,25 @@ describe('snapshots that are the only copy of their entries', () => {
     await expectWhole(next);
   });
 
+  test('one that cannot be read still proves that the log has lost writes', async () => {
+    const { world, fileSystem, host, paths, restart } = await trimmed();
+    host.close();
+    const [newest] = paths('events');
+    const { log } = world;
+    const [barrier, open] = [log.barrier.bind(log), fileSystem.openSync.bind(fileSystem)];
+    log.barrier = async (...given) => ({
+      ...(await barrier(...given)),
+      offset: asOffset(offsetOfName(basename(newest))! - 1),
+    });
+    fileSystem.openSync = (path, options) => {
+      if (path === newest) throw errorOf('EIO');
+      return open(path, options);
+    };
+    expect(problemsOf(await restart())).toContainEqual(
+      expect.stringContaining('view events, partition 0 is not served, because its log has lost writes'),
+    );
+  });
+
   test('a node does without their notes', async () => {
     const { fileSystem, host, paths, flip, expectWhole, restart } = await trimmed();
     host.close();
@@ -136,19 +156,24 @@ describe('snapshots that are the only copy of their entries', () => {
     await expectWhole(await restart());
   });
 
-  test('the status reports a snapshot that cannot be written, until one can', async () => {
-    const { world, fileSystem, host, snapshot, names } = await trimmed();
-    const before = names();
-    const healthy = fileSystem.renameSync.bind(fileSystem);
-    fileSystem.renameSync = () => {
-      throw errorOf('EIO');
-    };
-    await world.append(0, event('c', '1'));
-    await expect(snapshot(host)).rejects.toThrow('EIO');
-    expect(problemsOf(host)).toContainEqual(expect.stringMatching(/^snapshot-failing: view events, partition 0 .*EIO/));
-    expect(names()[0]).toEqual(before[0]);
-    fileSystem.renameSync = healthy;
-    await snapshot(host);
-    expect(problemsOf(host)).toEqual([]);
-  });
+  test.each(['renameSync', 'syncDirectorySync'] as const)(
+    'the status reports a failure of %s, which leaves no file, until a snapshot is written',
+    async (call) => {
+      const { world, fileSystem, host, snapshot, names } = await trimmed();
+      const before = names();
+      const healthy = fileSystem[call].bind(fileSystem) as () => void;
+      fileSystem[call] = () => {
+        throw errorOf('EIO');
+      };
+      await world.append(0, event('c', '1'));
+      await expect(snapshot(host)).rejects.toThrow('EIO');
+      expect(problemsOf(host)).toContainEqual(
+        expect.stringMatching(/^snapshot-failing: view events, partition 0 .*EIO/),
+      );
+      expect(names()[0]).toEqual(before[0]);
+      fileSystem[call] = healthy;
+      await snapshot(host);
+      expect(problemsOf(host)).toEqual([]);
+    },
+  );
 });

@@ -1,35 +1,15 @@
 import { basename, dirname, join } from 'node:path';
-import type { Catalog } from '#catalog';
-import {
-  LEVEL_OF,
-  THIS_PROGRAM,
-  TidelineError,
-  asLogTime,
-  toTidelineError,
-  type Clock,
-  type Offset,
-  type Scheduler,
-} from '#kernel';
-import { snapshotVersionAt, type MapView, type SnapshotSummary } from '#maps';
+import { LEVEL_OF, THIS_PROGRAM, TidelineError, toTidelineError, type Offset } from '#kernel';
+import { snapshotVersionAt, type MapView } from '#maps';
 import {
   NO_ARCHIVE,
-  WRONG_SUFFIX,
-  checkSnapshot,
   diskCall,
-  isDamage,
   notePathOf,
   offsetOfName,
   readExactly,
-  readNote,
-  readSummary,
-  snapshotFilesIn,
-  snapshotFolderOf,
   snapshotPathOf,
-  snapshotSourcesIn,
   writeNote,
   type ArchiveState,
-  type SnapshotFile,
-  type SnapshotNote,
   type SnapshotSource,
 } from '#snapshots';
 import {
@@ -41,56 +21,18 @@ import {
   removeTree,
   unlessInUse,
   type DiskFile,
-  type FileSystem,
 } from '#storage';
-import type { SnapshotInfo } from '#views';
-import { EarlierReleases } from './earlier-releases.js';
 import type { HostedRecord } from './hosted-record.js';
 import { writeSnapshotFile, type SnapshotWrite } from './snapshot-file.js';
+import { SnapshotList, type SnapshotEntry, type SnapshotListOptions } from './snapshot-list.js';
 import type { SnapshotBytes } from './snapshot-loader.js';
 
 /** A snapshot that is being fetched is kept this long after each piece, however many newer ones there are. */
 const KEPT_AFTER_READ_MS = 10 * 60_000;
 
-/** The summary of a snapshot whose ends cannot be read. */
-const NO_SUMMARY = { logTime: asLogTime(0), digest: '', bytes: 0, slots: 0, entries: 0, slotTable: Buffer.alloc(0) };
-
-/** The last read of a snapshot has failed. Only the memory has this, so the next start reads the file again. */
-export interface ReadFailure {
-  readonly reason: string;
-  /** True if the bytes that were read are at fault, and false if the error may pass. */
-  readonly isLasting: boolean;
-  /** The monotonic time of the read. */
-  readonly atMs: number;
-}
-
-export interface SnapshotEntry extends SnapshotSource, SnapshotFile, SnapshotSummary, SnapshotNote {
-  readonly host: string;
-  readonly failure: ReadFailure | null;
-  /** Why the note cannot be read now. Null if it was read, is missing or is damaged. */
-  readonly noteError: TidelineError | null;
-  /** True if the snapshot is not wrong and has no failure. Only such a snapshot lets the log be trimmed, or replaces an older one. */
-  readonly verified: boolean;
-}
-
-type KnownSnapshot = Pick<SnapshotEntry, 'offset' | 'createdAt'>;
-
-export interface SnapshotStoreOptions {
-  readonly fileSystem: FileSystem;
-  /** It is used only for an upgrade from a release up to 0.6.0, and while a node could go back to one. */
-  readonly catalog?: Pick<Catalog, 'legacySnapshots' | 'archive'>;
+export interface SnapshotStoreOptions extends SnapshotListOptions {
   /** It is told before all snapshots of a partition are removed. */
   readonly record?: Pick<HostedRecord, 'forget'>;
-  /** Folder of the snapshots; made when the first is written. */
-  readonly directory: string;
-  /** Names this host to the others; the same after a restart. */
-  readonly host: string;
-  /** Snapshots of a partition that are kept. */
-  readonly kept: number;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  /** Reports a problem with a snapshot. The host continues without that snapshot. */
-  readonly report: (message: string) => void;
 }
 
 export interface WriteOptions extends Pick<SnapshotWrite, 'cancelled' | 'pace'> {
@@ -100,162 +42,18 @@ export interface WriteOptions extends Pick<SnapshotWrite, 'cancelled' | 'pace'> 
   readonly archive?: Promise<ArchiveState> | undefined;
 }
 
-/**
- * Keeps the snapshots of this host's views, in the folders that libs/snapshots describes. Once a log is trimmed or compacted, they are the
- * only copy of its entries. So a failed read changes nothing on the disk, and a snapshot is deleted only for a newer one that was read back.
- */
-export class SnapshotStore {
+interface KeptSnapshots {
+  /** The new snapshot. */
+  readonly entry: SnapshotEntry;
+  readonly left: readonly SnapshotEntry[];
+}
+
+/** Writes, serves and deletes the snapshots in the list. A snapshot is deleted only for a newer one that was read back, or with its view. */
+export class SnapshotStore extends SnapshotList<SnapshotStoreOptions> {
   /** For each path, when a piece of the file was last read, or the file was written for a reader. */
   private readonly lastReadMs = new Map<string, number>();
   /** The paths of superseded files that were being read when their turn came. */
   private readonly spared = new Set<string>();
-  /** The verified snapshots of the last listing, newest first, by folder. */
-  private readonly known = new Map<string, readonly KnownSnapshot[]>();
-  private readonly failures = new Map<string, ReadFailure>();
-  /** The paths of wrong snapshots that still have their old names, because the disk has refused to rename them. */
-  private readonly wrong = new Set<string>();
-  /** The paths are kept because every beat looks up every partition. */
-  private readonly folders = new WeakMap<SnapshotSource, string>();
-  private readonly earlier: EarlierReleases | null;
-
-  constructor(private readonly options: SnapshotStoreOptions) {
-    const { catalog } = options;
-    this.earlier = catalog === undefined ? null : new EarlierReleases({ ...options, catalog });
-  }
-
-  get host(): string {
-    return this.options.host;
-  }
-
-  get kept(): number {
-    return this.options.kept;
-  }
-
-  /** Returns the offsets of the verified snapshots, newest first. It is empty until the folder has been listed. */
-  offsets(source: SnapshotSource): readonly Offset[] {
-    return this.known.get(this.folder(source))?.map(({ offset }) => offset) ?? [];
-  }
-
-  /** Like `offsets`, but returns null for a partition whose folder has not been listed. */
-  knownOffsets(source: SnapshotSource): readonly Offset[] | null {
-    const folder = this.folder(source);
-    return this.known.has(folder) || !this.options.fileSystem.existsSync(folder) ? this.offsets(source) : null;
-  }
-
-  /** Returns the newest of those snapshots, or null if there is none. */
-  newest(source: SnapshotSource): KnownSnapshot | null {
-    return this.known.get(this.folder(source))?.[0] ?? null;
-  }
-
-  /** Whether the snapshot at this offset has been found damaged or has been removed, and no later one replaces it. @throws Node's error */
-  lacks(source: SnapshotSource, offset: Offset): boolean {
-    const newest = this.newest(source)?.offset ?? 0;
-    return (
-      offset > 0 &&
-      (newest < offset || !this.options.fileSystem.existsSync(snapshotPathOf(this.folder(source), newest)))
-    );
-  }
-
-  /**
-   * Returns the offsets to report to the cluster's leader, which trims the log of a view with one host to the older of two snapshots. A
-   * store that keeps only one snapshot reports it twice, since there will never be an older one.
-   */
-  reportedOffsets(source: SnapshotSource): readonly Offset[] {
-    const offsets = this.offsets(source);
-    return this.options.kept === 1 ? [...offsets, ...offsets] : offsets;
-  }
-
-  /** Whether all kept snapshots (at least two, if two are kept) include the records up to this offset, and so none of the older data. */
-  allSnapshotsInclude(source: SnapshotSource, before: Offset): boolean {
-    const offsets = this.offsets(source);
-    return before === 0 || (offsets.length >= Math.min(2, this.options.kept) && offsets.at(-1)! >= before);
-  }
-
-  /** Returns all snapshots, newest first. Rejects if the folder cannot be read, since that is no proof that there are none. */
-  async list(source: SnapshotSource): Promise<SnapshotEntry[]> {
-    await this.inheritNotes(source);
-    const entries = this.entriesOf(source);
-    this.remember(source, entries);
-    return entries;
-  }
-
-  private entriesOf(source: SnapshotSource): SnapshotEntry[] {
-    const { fileSystem, host, clock } = this.options;
-    const { topicId, view, partition } = source;
-    const files = snapshotFilesIn(fileSystem, this.folder(source));
-    const notes = files.map((file) => this.noteOf(file));
-    const recorded = notes.flatMap(({ note }) => note?.archivedUntil ?? []);
-    return files.map((file, index) => {
-      let failure = this.failures.get(file.path) ?? null;
-      let summary: Omit<SnapshotSummary, 'offset'> = NO_SUMMARY;
-      try {
-        summary = readSummary(fileSystem, file);
-      } catch (error) {
-        failure ??= this.failureOf(error);
-      }
-      // Without a note, the host asks the others whether its archive lacks entries. Any note tells what the database must have.
-      const note = notes[index].note ?? {
-        ...NO_ARCHIVE,
-        archivedUntil: recorded.length === 0 ? null : asLogTime(Math.max(...recorded)),
-        archiveIncomplete: true,
-        createdAt: Math.min(summary.logTime, clock.wallMs()),
-      };
-      const isWrong = file.isWrong || this.wrong.has(file.path);
-      return {
-        topicId,
-        view,
-        partition,
-        host,
-        ...summary,
-        ...note,
-        ...file,
-        isWrong,
-        failure,
-        noteError: notes[index].error,
-        verified: !isWrong && failure === null,
-      };
-    });
-  }
-
-  private noteOf({ path }: SnapshotFile): { readonly note: SnapshotNote | null; readonly error: TidelineError | null } {
-    try {
-      return { note: readNote(this.options.fileSystem, path), error: null };
-    } catch (error) {
-      const message = `${notePathOf(path)}: ${toTidelineError(error).message}`;
-      return { note: null, error: new TidelineError('not-ready', message, { cause: error }) };
-    }
-  }
-
-  private remember(source: SnapshotSource, entries: readonly SnapshotEntry[]): void {
-    const folder = this.folder(source);
-    const good = entries.filter(({ verified }) => verified).map(({ offset, createdAt }) => ({ offset, createdAt }));
-    if (entries.length > 0 || this.options.fileSystem.existsSync(folder)) this.known.set(folder, good);
-    else this.known.delete(folder);
-  }
-
-  /** Gives the snapshots of an earlier release their notes, from its rows in the catalog. */
-  private async inheritNotes(source: SnapshotSource): Promise<void> {
-    const { fileSystem, report } = this.options;
-    const folder = this.folder(source);
-    if (this.earlier === null || this.known.has(folder)) return;
-    const files = snapshotFilesIn(fileSystem, folder).filter((file) => {
-      const { note, error } = this.noteOf(file);
-      return !file.isWrong && note === null && error === null;
-    });
-    if (files.length === 0) return;
-    const notes = await this.earlier.notesOf(source, folder);
-    // One failed read made those releases reject all snapshots. So if they have left none, the checksums decide.
-    const hasGood = notes.some(({ wasRejected }) => !wasRejected);
-    for (const { offset, path } of files) {
-      const note = notes.find((each) => each.offset === offset);
-      if (note === undefined) continue;
-      if (note.wasRejected && hasGood) this.setAside(path);
-      else
-        await writeNote(fileSystem, path, note).catch((error: unknown) =>
-          report(`${path}: ${toTidelineError(error).message}`),
-        );
-    }
-  }
 
   /** @throws Node's error when the file is not there */
   open(entry: SnapshotEntry): SnapshotBytes {
@@ -298,87 +96,10 @@ export class SnapshotStore {
     return this.options.clock.monotonicMs() - (this.lastReadMs.get(path) ?? -Infinity) < KEPT_AFTER_READ_MS;
   }
 
-  /** Checks all checksums of a snapshot, and notes the outcome. `rest` spaces the reads. Never rejects. */
-  async check(entry: SnapshotEntry, rest: () => Promise<void>): Promise<void> {
-    // The check must not keep a superseded snapshot, so the file may be gone before it ends.
-    const isKept = (): boolean => entry.failure !== null || this.offsets(entry).includes(entry.offset);
-    try {
-      await checkSnapshot(this.options.fileSystem, entry, rest);
-      if (isKept()) this.noteRead(entry);
-    } catch (error) {
-      if (isKept()) this.noteFailure(entry, error);
-    }
-  }
-
-  /** Notes that a whole snapshot has been read. */
-  noteRead(entry: SnapshotEntry): void {
-    this.failures.delete(entry.path);
-    const folder = dirname(entry.path);
-    const { offset, createdAt } = entry;
-    const others = (this.known.get(folder) ?? []).filter((each) => each.offset !== offset);
-    if (!entry.verified)
-      this.known.set(
-        folder,
-        [...others, { offset, createdAt }].toSorted((a, b) => b.offset - a.offset),
-      );
-  }
-
-  /** Reports that a snapshot could not be read. It does not count until a later read succeeds. */
-  noteFailure({ path, offset }: SnapshotEntry, error: unknown): void {
-    const failure = this.failureOf(error);
-    if (this.failures.get(path)?.reason !== failure.reason)
-      this.options.report(`${path}: it is skipped: ${failure.reason}`);
-    this.failures.set(path, failure);
-    const folder = dirname(path);
-    this.known.set(
-      folder,
-      (this.known.get(folder) ?? []).filter((each) => each.offset !== offset),
-    );
-  }
-
-  /** Returns why the last read of a snapshot has failed, or null if it has not. */
-  failureAt({ path }: SnapshotEntry): ReadFailure | null {
-    return this.failures.get(path) ?? null;
-  }
-
-  private failureOf(error: unknown): ReadFailure {
-    return {
-      reason: toTidelineError(error).message,
-      isLasting: isDamage(error),
-      atMs: this.options.clock.monotonicMs(),
-    };
-  }
-
-  /** Marks the snapshots after this offset as wrong, for good. Their checksums are right, so only a name can tell a later start. */
-  async rejectAfter(source: SnapshotSource, offset: Offset, reason: string): Promise<void> {
-    const folder = this.folder(source);
-    const known = this.offsets(source).map((each) => ({ offset: each, path: snapshotPathOf(folder, each) }));
-    // These are marked before the listing, which may fail.
-    for (const each of known) if (each.offset > offset) this.wrong.add(each.path);
-    for (const file of snapshotFilesIn(this.options.fileSystem, folder)) {
-      if (file.isWrong || file.offset <= offset) continue;
-      this.options.report(`${file.path}: ${reason}`);
-      this.setAside(file.path);
-    }
-    await this.list(source);
-  }
-
-  private setAside(path: string): void {
-    const { fileSystem, report } = this.options;
-    this.wrong.add(path);
-    try {
-      if (fileSystem.existsSync(path)) fileSystem.renameSync(path, `${path}${WRONG_SUFFIX}`);
-      fileSystem.syncDirectorySync(dirname(path));
-      this.forget(path);
-    } catch (error) {
-      report(`${path} cannot be marked as wrong yet: ${toTidelineError(error).message}`);
-    }
-  }
-
   /** Writes the view as it is now, and removes superseded snapshots. Returns null if it was cancelled. */
   async write(source: SnapshotSource, view: MapView, options: WriteOptions): Promise<SnapshotEntry | null> {
     const { level = THIS_PROGRAM.level, archive = NO_ARCHIVE } = options;
-    const { fileSystem, clock, kept } = this.options;
+    const { fileSystem, clock } = this.options;
     const folder = this.folder(source);
     if (this.newest(source) === null || !fileSystem.existsSync(folder)) createDistinctPath(fileSystem, folder);
     const frozen = view.freeze(snapshotVersionAt(level));
@@ -395,40 +116,37 @@ export class SnapshotStore {
     }
     if (!isWritten) return null;
     let isReplaced = true;
+    let kept: KeptSnapshots;
     try {
       isReplaced = fileSystem.existsSync(path);
       await writeNote(fileSystem, path, { ...(await archive), createdAt: clock.wallMs() });
       fileSystem.renameSync(temporary, path);
+      this.forget(path);
+      fileSystem.syncDirectorySync(folder);
+      kept = await this.keptWith(source, path, level);
     } catch (error) {
-      await this.unlink(temporary);
-      if (!isReplaced) await this.unlink(notePathOf(path));
+      // Each attempt is at another offset, so a failure that lasts would otherwise fill the disk.
+      for (const name of isReplaced ? [temporary] : [temporary, path, notePathOf(path)]) await this.unlink(name);
       throw error;
     }
-    this.failures.delete(path);
-    this.wrong.delete(path);
-    fileSystem.syncDirectorySync(folder);
+    this.remember(source, kept.left);
+    await this.discardAllBut(folder, kept.left);
+    return kept.entry;
+  }
+
+  /** Returns the snapshots that stay, now that there is a new one at this path. Rejects if the new one must not replace any. */
+  private async keptWith(source: SnapshotSource, path: string, level: number): Promise<KeptSnapshots> {
+    const folder = this.folder(source);
     const entries = this.entriesOf(source);
     const entry = entries.find((each) => each.path === path)!;
     if (entry.failure !== null)
       throw new TidelineError('not-ready', `${path} cannot be read back: ${entry.failure.reason}`);
-    const left = withoutSuperseded(entries, kept);
+    const left = withoutSuperseded(entries, this.kept);
+    const verified = left.filter((each) => each.verified);
     if (level >= LEVEL_OF.snapshotFolders) this.earlier?.forget(source, folder);
-    else {
-      // After a rollback, only the listed snapshots would be found. So an unlisted one must not let the log be trimmed, or replace another.
-      await this.earlier
-        ?.list(
-          source,
-          folder,
-          left.filter(({ verified }) => verified),
-        )
-        .catch(async (error: unknown) => {
-          if (!isReplaced) for (const name of [path, notePathOf(path)]) await this.unlink(name);
-          throw error;
-        });
-    }
-    this.remember(source, left);
-    await this.discardAllBut(folder, left);
-    return entry;
+    // After a rollback, only the listed snapshots would be found. So an unlisted one must not let the log be trimmed, or replace another.
+    else await this.earlier?.list(source, folder, verified);
+    return { entry, left };
   }
 
   private async discardAllBut(folder: string, left: readonly SnapshotEntry[]): Promise<void> {
@@ -449,7 +167,7 @@ export class SnapshotStore {
    */
   async tidy(): Promise<void> {
     for (const path of this.lastReadMs.keys()) if (!this.isBeingRead(path)) this.lastReadMs.delete(path);
-    for (const path of this.wrong) this.setAside(path);
+    this.setAsideWrongOnes();
     for (const path of this.spared) {
       if (!this.isBeingRead(path))
         await this.unlink(path).catch((error: unknown) =>
@@ -466,34 +184,8 @@ export class SnapshotStore {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
     this.forget(path);
-  }
-
-  private forget(path: string): void {
-    for (const each of [this.failures, this.wrong, this.spared, this.lastReadMs]) each.delete(path);
-  }
-
-  /** The partitions that have a folder of snapshots on this host's disk, of all topics or of one. */
-  sources(ofTopicId?: string): SnapshotSource[] {
-    return snapshotSourcesIn(this.options.fileSystem, this.options.directory, ofTopicId);
-  }
-
-  /** Like `sources`, for a clean-up that nobody waits for. A disk's error is reported, and gives none. */
-  readableSources(): SnapshotSource[] {
-    try {
-      return this.sources();
-    } catch (error) {
-      this.options.report(`old snapshots cannot be listed: ${toTidelineError(error).message}`);
-      return [];
-    }
-  }
-
-  /** Returns the partition that a request names, if it has a folder here. */
-  find({
-    topicId,
-    view,
-    partition,
-  }: Omit<SnapshotSource, 'partition'> & { readonly partition: number }): SnapshotSource | undefined {
-    return this.sources(topicId).find((each) => each.view === view && each.partition === partition);
+    this.spared.delete(path);
+    this.lastReadMs.delete(path);
   }
 
   /** Removes all of this host's snapshots of a partition. Never rejects. */
@@ -503,13 +195,13 @@ export class SnapshotStore {
     try {
       this.options.record?.forget(source);
       this.earlier?.forget(source, folder);
-      this.known.delete(folder);
+      this.forgetFolder(folder);
       if (!fileSystem.existsSync(folder) || isOtherCase(fileSystem, folder)) return;
       for (const name of fileSystem.readdirSync(folder)) {
         if (offsetOfName(name) === null) removeTree(fileSystem, join(folder, name));
         else await this.unlink(join(folder, name));
       }
-      this.known.delete(folder);
+      this.forgetFolder(folder);
       if (fileSystem.existsSync(folder)) fileSystem.rmdirSync(folder);
       this.discardIfEmpty(dirname(folder));
     } catch (error) {
@@ -532,15 +224,6 @@ export class SnapshotStore {
     const { fileSystem } = this.options;
     if (namesIfFolder(fileSystem, folder)?.length === 0) unlessInUse(() => fileSystem.rmdirSync(folder));
   }
-
-  private folder(source: SnapshotSource): string {
-    let folder = this.folders.get(source);
-    if (folder === undefined) {
-      folder = snapshotFolderOf(this.options.directory, source);
-      this.folders.set(source, folder);
-    }
-    return folder;
-  }
 }
 
 /**
@@ -552,11 +235,6 @@ const withoutSuperseded = (entries: readonly SnapshotEntry[], kept: number): Sna
     const newer = entries.filter((other) => other.verified && other.offset >= offset && other.path !== path);
     return newer.length < (isWrong || failure?.isLasting ? 1 : kept);
   });
-
-export const infoOf = (entry: SnapshotEntry): SnapshotInfo => {
-  const { host, view, partition, offset, logTime, digest, bytes, slots, entries, createdAt, verified } = entry;
-  return { host, view, partition, offset, logTime, digest, bytes, slots, entries, createdAt, verified };
-};
 
 const nameOf = ({ view, partition }: SnapshotSource): string => `view ${view}, partition ${partition}`;
 

@@ -20,7 +20,8 @@ import { isLasting, lastingRefusal } from '#views';
 import { isWrittenAfter, snapshotServiceV1 } from '#wire';
 import type { PeerHosts, PeerSnapshot } from '../../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../../snapshots/snapshot-loader.js';
-import type { SnapshotEntry, SnapshotStore } from '../../snapshots/snapshot-store.js';
+import type { SnapshotEntry } from '../../snapshots/snapshot-list.js';
+import type { SnapshotStore } from '../../snapshots/snapshot-store.js';
 import type { StartRecords } from './start-records.js';
 import { outdatedBy } from '../external-origin.js';
 import { fastestFirst, type ChosenSnapshot } from './snapshot-choice.js';
@@ -221,13 +222,12 @@ export class StartSources {
     const candidates = await this.candidates();
     const snapshot = await this.snapshot(wanted, request, candidates);
     if (snapshot !== null) return version?.insteadOf?.(snapshot, this, request) ?? snapshot;
-    const failed = candidates.flatMap(({ name, own }) => {
-      const failure = own && this.options.store!.failureAt(own);
-      return failure ? [{ ...failure, name }] : [];
+    const failed = candidates.flatMap((candidate) => {
+      const failure = candidate.own && this.options.store!.failureAt(candidate.own);
+      return failure ? [{ ...candidate, ...failure }] : [];
     });
     const unread = failed.find(({ isLasting: isDamage }) => !isDamage);
-    if (unread !== undefined)
-      return this.insteadOfUnread(`the ${unread.name} cannot be read: ${unread.reason}`, wanted, request);
+    if (unread !== undefined) return this.insteadOfUnread(unread, candidates, wanted, request);
     const start = await (version?.find(this, wanted, request) ?? this.whole(wanted, request));
     if (start !== null) return start;
     throw this.cannotBeBuilt(
@@ -240,14 +240,20 @@ export class StartSources {
    * Returns a start that has all that the unread snapshot has, which only a whole log gives. Any other start, such as a projection that begins
    * again at the retained events, would replace that snapshot because of an error that may pass.
    */
-  private async insteadOfUnread(why: string, wanted: Wanted, request: StartRequest): Promise<Start> {
+  private async insteadOfUnread(
+    unread: Candidate & { readonly reason: string },
+    all: readonly Candidate[],
+    wanted: Wanted,
+    request: StartRequest,
+  ): Promise<Start> {
     const { version } = this;
+    if (this.options.external === null) await this.isWithinLog({ ...unread, logTime: Infinity }, all, request);
     const hasOwnLog = version === null || this.options.external === null;
     const whole = hasOwnLog ? await (version?.whole(this, wanted, request) ?? this.whole(wanted, request)) : null;
     if (whole !== null) return whole;
     throw new TidelineError(
       'not-ready',
-      `${this.name} waits, because ${why}. Nothing is lost, and the node tries again every few seconds`,
+      `${this.name} waits, because the ${unread.name} cannot be read: ${unread.reason}. Nothing is lost, and the node tries again every few seconds`,
     );
   }
 
@@ -404,8 +410,11 @@ export class StartSources {
     request: StartRequest,
   ): Promise<boolean> {
     const { log, scheduler, report, store, source, external } = this.options;
-    const newer = all.filter(({ own, offset }) => external === null && own?.verified && offset > chosen.offset);
-    const checked = [...newer.map((each) => ({ ...each, logTime: each.own!.logTime })), chosen];
+    const newer = all.filter(
+      ({ own, offset }) => external === null && own && !own.failure?.isLasting && offset > chosen.offset,
+    );
+    // The name of a snapshot that cannot be read still tells its offset.
+    const checked = [...newer.map((each) => ({ ...each, logTime: each.own!.logTime || Infinity })), chosen];
     let misfit: Misfit | null | undefined;
     let mayLoseWrites = true;
     while (misfit === undefined && !request.cancelled) {
