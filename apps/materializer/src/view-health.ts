@@ -124,6 +124,8 @@ export class ViewHealth {
   private get archiveFaults(): string[] {
     const { archiveError, archiveCopies } = this.views;
     if (archiveError !== null) return [archiveError.message];
+    const damage = this.catalog.damage();
+    if (damage !== null) return [`${damage}, so reads of the archive leave it out`];
     return archiveCopies.filter(({ problem }) => problem !== null).map(copyText);
   }
 

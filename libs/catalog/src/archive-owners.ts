@@ -40,7 +40,7 @@ export class SqlArchiveOwners implements ArchiveOwners {
       const owners = await this.#rows.find({ where: { view: scope, slot }, order: { offset: 'ASC' } });
       const own = owners.find(({ path }) => path === clusterId);
       if (own !== undefined) return own.offset;
-      // Of two clusters that ask for the same number, the primary key lets one have it. The other asks for the next.
+      // If two clusters ask for the same number, the primary key lets one have it, and the other asks for the next.
       const row = { ...BLANK_ROW, view: scope, slot, offset: (owners.at(-1)?.offset ?? -1) + 1, path: clusterId };
       await this.#rows.createQueryBuilder().insert().values(row).orIgnore().execute();
     }

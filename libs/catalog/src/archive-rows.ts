@@ -1,6 +1,7 @@
 import { asOffset } from '#kernel';
 import type { SqliteDatabase } from '#sqlite';
 import { keyDigest, type ArchiveEntry, type RefusedEntry } from './archive.js';
+import { checksumOf } from './row-checksum.js';
 import { wholeNumber } from './whole-number.js';
 
 export const ARCHIVE_TABLE = 'tideline_archive';
@@ -21,7 +22,7 @@ const COLUMNS = [
 const INSERT = `INSERT INTO ${ARCHIVE_TABLE} (${COLUMNS.join(', ')})`;
 const IDEMPOTENT = 'ON CONFLICT (view, partition, "offset", key_digest) DO NOTHING';
 
-const SQLITE_INSERT = `${INSERT} VALUES (${COLUMNS.map(() => '?').join(', ')}) ${IDEMPOTENT}`;
+const SQLITE_INSERT = `INSERT INTO ${ARCHIVE_TABLE} (${COLUMNS.join(', ')}, checksum) VALUES (${'?, '.repeat(COLUMNS.length)}?) ${IDEMPOTENT}`;
 /** It has one array parameter per column, so the statement is the same for every batch. */
 export const POSTGRES_INSERT =
   `${INSERT} SELECT * FROM unnest($1::text[], $2::bytea[], $3::bigint[], $4::integer[], $5::bytea[], $6::bytea[], ` +
@@ -105,7 +106,9 @@ export const sqliteInsert = (database: SqliteDatabase): SqliteInsert => {
     const refused: RefusedEntry[] = [];
     for (const row of inOrder(rows)) {
       try {
-        written += statement.run(...row).changes;
+        const [view, , offset, partition, key, value, contentType, logTime, expiresAt, , evicted] = row;
+        const checksum = checksumOf({ view, offset, partition, key, value, contentType, logTime, expiresAt, evicted });
+        written += statement.run(...row, checksum).changes;
       } catch (error) {
         refused.push(refusedRow(row, error));
       }

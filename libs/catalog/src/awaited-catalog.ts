@@ -80,6 +80,10 @@ class AwaitedCatalog implements Catalog {
       this.openOrThrow().archive.noteProgress(view, partition, progress),
   };
 
+  damage(): string | null {
+    return this.catalog?.damage() ?? null;
+  }
+
   async ping(): Promise<void> {
     await this.openOrThrow().ping();
   }

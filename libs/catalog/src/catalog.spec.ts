@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { asLogTime, asOffset, asPartitionId, type Clock } from '#kernel';
+import { inspectCatalogFile } from './catalog-file.js';
 import { openCatalog, type Catalog } from './catalog.js';
 import { dataSourceOptions, openDataSource, withoutPassword } from './data-source.js';
 import { SqlArchive } from './sql-archive.js';
@@ -27,6 +28,33 @@ async function sqlite(clock?: Clock): Promise<Catalog> {
 
 archiveConformance('SQLite', sqlite);
 sharedDatabaseConformance('SQLite', () => sqlite());
+
+test('a flipped bit in an entry of SQLite costs that entry, and both reads and the check of the file name it', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'tideline-catalog-'));
+  const path = join(directory, 'catalog.sqlite');
+  const entries = [1, 2, 3].map((n) => ({
+    ...entry,
+    key: Buffer.from(`k${n}`),
+    offset: asOffset(n),
+    value: Buffer.from(`amount ${n}00`),
+  }));
+  let catalog = await openCatalog(`sqlite:${path}`);
+  await catalog.archive.write(entries);
+  await catalog.archive.erase('v', [{ key: entries[0].key, offset: asOffset(9) }]);
+  await catalog.close();
+  expect(inspectCatalogFile(path)).toEqual({ filled: [] });
+  const bytes = await readFile(path);
+  bytes[bytes.indexOf('amount 200') + 7] ^= 1;
+  await writeFile(path, bytes);
+  const named = expect.stringContaining('offset 2 fails its checksum');
+  expect(inspectCatalogFile(path)).toEqual({ damagedEntry: named });
+  catalog = await openCatalog(`sqlite:${path}`);
+  expect((await catalog.archive.query({ view: 'v', limit: 10 })).entries).toMatchObject([{ offset: 3 }]);
+  expect(catalog.damage()).toEqual(named);
+  await expect(catalog.archive.latest('v', entries[1].key)).rejects.toMatchObject({ code: 'storage-damaged' });
+  await catalog.close();
+  await rm(directory, { recursive: true });
+});
 
 test('no file of SQLite has the bytes of erased entries, while it is still open', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'tideline-catalog-'));

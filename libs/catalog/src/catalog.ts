@@ -16,6 +16,8 @@ export interface Catalog {
   readonly archive: Archive;
   readonly owners: ArchiveOwners;
   readonly legacySnapshots: LegacySnapshots;
+  /** Names the last archived entry that a read has left out as damaged, or returns null. */
+  damage(): string | null;
   /** Rejects if the database does not answer. */
   ping(): Promise<void>;
   close(): Promise<void>;
@@ -28,11 +30,13 @@ export async function openCatalog(url: string, clock?: Clock): Promise<Catalog> 
   // The checkpoints of the archive's long log must not fall to this thread.
   const lengthenLog = (): void => void dataSource.query(`PRAGMA ${SQLITE_ARCHIVE_PRAGMA}`).catch(() => undefined);
   const thread = file === null ? null : new ThreadedArchiveRows(file, lengthenLog);
+  const archive = new SqlArchive(dataSource, dialectOf(url), { clock, ...(thread && { rows: thread }) });
   return {
     url: withoutPassword(url),
     owners: new SqlArchiveOwners(dataSource),
     legacySnapshots: new SqlLegacySnapshots(dataSource),
-    archive: new SqlArchive(dataSource, dialectOf(url), { clock, ...(thread && { rows: thread }) }),
+    archive,
+    damage: () => archive.damage,
     ping: async () => {
       await dataSource.query('SELECT 1');
     },

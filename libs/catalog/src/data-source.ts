@@ -8,6 +8,7 @@ import { TidelineError, isTidelineError } from '#kernel';
 import { SqliteDatabase } from '#sqlite';
 import { archiveSchema, type Dialect } from './entities.js';
 import { Initial1798000000000 } from './migrations/1798000000000-initial.js';
+import { addChecksumColumn } from './row-checksum.js';
 import { snapshotSchema } from './snapshot-table.js';
 import { prepareSqlite, SQLITE_BUSY_TIMEOUT_MS } from './sqlite-settings.js';
 
@@ -108,6 +109,7 @@ async function migrate(dataSource: DataSource): Promise<void> {
     }
     rejectUnknownTables(dataSource, await executor.getExecutedMigrations());
     await executor.executePendingMigrations();
+    if (dataSource.options.type !== 'postgres') await addChecksumColumn(runner);
     await runner.commitTransaction();
   } catch (error) {
     await runner.rollbackTransaction().catch(() => undefined);

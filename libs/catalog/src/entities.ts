@@ -22,6 +22,8 @@ export interface ArchiveRow {
   archivedAt: number;
   /** 0 or 1. */
   evicted: number;
+  /** Only SQLite has it (row-checksum.ts). */
+  checksum?: Buffer | null;
 }
 
 export const archiveSchema = (dialect: Dialect): EntitySchema<ArchiveRow> => {
@@ -41,6 +43,7 @@ export const archiveSchema = (dialect: Dialect): EntitySchema<ArchiveRow> => {
       expiresAt: { ...bigintColumn, name: 'expires_at' },
       archivedAt: { ...bigintColumn, name: 'archived_at' },
       evicted: { type: 'integer' },
+      ...(dialect === 'sqlite' && { checksum: { type: bytes, nullable: true } }),
     },
   });
 };

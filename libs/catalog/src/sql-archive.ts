@@ -37,6 +37,7 @@ import {
   type Inserted,
 } from './archive-rows.js';
 import { archiveSchema, type ArchiveRow, type Dialect } from './entities.js';
+import { damagedRowText, isIntact } from './row-checksum.js';
 import { BLANK_ROW, RowKind, snapshotRowsOf, type SnapshotRow } from './snapshot-table.js';
 import { wholeNumber } from './whole-number.js';
 
@@ -48,7 +49,7 @@ const TRANSACTION_ENTRIES_MAX = 500;
 const POSTGRES_WRITES_MAX = 4;
 
 const SQLITE_OVERWRITE = `UPDATE ${ARCHIVE_TABLE} SET view = '~' || substr(view, 2), key_digest = randomblob(length(key_digest)),
-  key = zeroblob(length(key)), value = zeroblob(length(value))`;
+  key = zeroblob(length(key)), value = zeroblob(length(value)), checksum = iif(checksum IS NULL, NULL, zeroblob(4))`;
 
 /** Where rows are written. */
 export interface ArchiveRows {
@@ -63,6 +64,8 @@ export interface ArchiveRows {
  * driver's synchronous transactions, in a separate thread if the database is a file (see openCatalog).
  */
 export class SqlArchive implements Archive {
+  /** Names the last damaged entry that a read has met; null if there was none. */
+  damage: string | null = null;
   readonly #rows: Repository<ArchiveRow>;
   readonly #progress: Repository<SnapshotRow>;
   readonly #database: ArchiveRows;
@@ -163,7 +166,8 @@ export class SqlArchive implements Archive {
     const { offset, keyDigest } = found[count - 1];
     const isAsFound = last.offset === wholeNumber(offset) && last.keyDigest.equals(keyDigest);
     return {
-      entries: rows.map(entryOf),
+      // A damaged entry is left out, so that it does not keep readers and backups from all later ones.
+      entries: rows.filter((row) => this.#check(row)).map(entryOf),
       ...((count < found.length || !isAsFound) && { cursor: encodeCursor(last) }),
     };
   }
@@ -243,7 +247,14 @@ export class SqlArchive implements Archive {
   async latest(view: string, key: Uint8Array): Promise<ArchivedEntry | undefined> {
     const select = this.#select(view, key).orderBy('archive.offset', 'DESC').limit(1);
     const [row] = await withArchiveErrors('read', () => select.getMany());
+    if (row && !this.#check(row)) throw new TidelineError('storage-damaged', damagedRowText(row));
     return row ? entryOf(row) : undefined;
+  }
+
+  #check(row: ArchiveRow): boolean {
+    if (isIntact(row)) return true;
+    this.damage = damagedRowText(row);
+    return false;
   }
 
   #select(view: string, key: Uint8Array | undefined): SelectQueryBuilder<ArchiveRow> {

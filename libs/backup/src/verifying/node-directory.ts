@@ -223,8 +223,11 @@ class DirectoryCheck {
     const found = exists ? inspectCatalogFile(file) : { filled: [] };
     const way =
       'put its newest intact copy back. Only the archive is affected, and the node copies what other hosts have of it';
-    if ('damage' in found) {
-      const what = `the archive of expired entries is lost, because its database cannot be used: ${found.damage}`;
+    if (!('filled' in found)) {
+      const what =
+        'damage' in found
+          ? `the archive of expired entries is lost, because its database cannot be used: ${found.damage}`
+          : `${found.damagedEntry}, so the node leaves it out`;
       const advice = `${way} once you have removed the file with its -wal and -shm`;
       this.problems.push(directoryProblem({ severity: 'damage', file, what, advice }));
       return;

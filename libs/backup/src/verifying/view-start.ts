@@ -1,7 +1,7 @@
 import { birthOf, type WithSplits } from '#kernel';
 import type { StartRecord } from '#wire';
 
-/** What a data directory has of one view in one partition. */
+/** The snapshots and the log that a data directory has for one partition of a view. */
 export interface ViewHoldings {
   /** The log has the offsets after `baseOffset`, up to `lastOffset`. */
   readonly log: { readonly baseOffset: number; readonly lastOffset: number };

@@ -8,6 +8,7 @@ export const inMemoryCatalog = (clock?: Clock): Catalog => ({
   archive: new InMemoryArchive(clock),
   owners: { claim: async () => 0, isClaimed: async () => false },
   legacySnapshots: { list: async () => [], replace: async () => undefined },
+  damage: () => null,
   ping: async () => undefined,
   close: async () => undefined,
 });

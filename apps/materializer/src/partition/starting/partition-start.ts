@@ -370,8 +370,8 @@ export class PartitionStart {
     if (copy?.gap) {
       const [from, until] = [copy.gap.from, copy.gap.until].map((time) => new Date(time).toISOString());
       const detail =
-        `the archive of ${sources.name} lacks the entries that expired ${copy.gap.from === 0 ? 'before' : `between ${from} and`} ${until}, ` +
-        'because its database was replaced or restored, and no other node has them';
+        `the archive of ${sources.name} lacks any entries that expired ${copy.gap.from === 0 ? 'before' : `between ${from} and`} ${until}, ` +
+        'because its database was replaced or restored, and no other node has them. A restored database also has the entries that were erased since its dump, so erase those keys again';
       problems.push({ code: 'archive-gap', detail });
     }
     return problems;
