@@ -1,4 +1,4 @@
-import { TidelineError, type Offset } from '#kernel';
+import { TidelineError, shownViewOf, type Offset } from '#kernel';
 import type { SnapshotSource } from '#snapshots';
 import type { ViewBackups } from '#views';
 import { SNAPSHOT_PIECE_BYTES_MAX, type OfferedSnapshot } from '#wire';
@@ -38,15 +38,36 @@ export class HostBackups implements ViewBackups {
       if (start === undefined) throw new TidelineError('not-ready', `${topic}/${partition} is on other nodes`);
       const entry = await this.snapshotOf(start, from);
       if (entry !== undefined) offer(entry, view.settings.archive === true);
-      // A version that no host can build has no state that a backup could lose.
       else if (view.definition === null || start.served !== null || !start.health?.problem)
         throw new TidelineError('not-ready', `view ${view.name}, partition ${partition} has no snapshot yet`);
+      else await this.assertNoStates(start, start.health.problem);
       for (const source of this.held.dormant(view)) {
-        const kept = source.partition === partition ? await this.oldest(source, from) : undefined;
+        if (source.partition !== partition) continue;
+        const kept = await this.oldest(source, from);
         if (kept !== undefined) offer(kept, hasWholeArchive(kept));
+        else if (entry === undefined) await this.assertNoneUnread(source, from);
       }
     }
     return [...offered.values()];
+  }
+
+  /** A backup may go on without a version that is rejected or has never begun, but not without one whose states are lost or unread. */
+  private async assertNoStates(start: PartitionStart, problem: string): Promise<void> {
+    if (start.rejection !== null) return;
+    const { source, sources, lacksSource } = start;
+    const hasBegun =
+      lacksSource ||
+      (await this.store.list(source)).length > 0 ||
+      (await sources.version?.records.last())?.stage === 'final';
+    if (hasBegun)
+      throw new TidelineError('not-ready', problem.startsWith('view ') ? problem : `${sources.name}: ${problem}`);
+  }
+
+  /** While a version has not begun, the snapshots of its predecessor are the only copy of the view's states. */
+  private async assertNoneUnread(source: SnapshotSource, from: Offset): Promise<void> {
+    if ((await this.store.list(source)).every(({ isWrong, offset }) => isWrong || offset < from)) return;
+    const name = `view ${shownViewOf(source.view)}, partition ${source.partition}`;
+    throw new TidelineError('not-ready', `${name} has no snapshot that can be read: tideline verify DATA_DIR says why`);
   }
 
   private async snapshotOf({ source, served }: PartitionStart, from: Offset): Promise<SnapshotEntry | undefined> {
