@@ -25,7 +25,7 @@ import {
 import type { FileSystem } from '../disk/file-system.js';
 import { createPath, removeTree, unlessInUse } from '../disk/folders.js';
 import { writeWholeSync } from '../disk/whole-file.js';
-import { NEW_NODE } from '../log/lost-log.js';
+import { NEW_NODE_OR_BACKUP } from '../log/lost-log.js';
 import { STATE_FILE } from '../log/state-file.js';
 import { DirectoryRuns } from './directory-runs.js';
 
@@ -186,7 +186,7 @@ const openLocked = (
   const path = `${directory}/${META_FILE}`;
   const isNew = !fs.existsSync(path);
   if (isNew && fs.readdirSync(directory).some((name) => GROUP_DIRECTORY.test(name))) {
-    throw new TidelineError('storage-damaged', `${path} is missing, but there are partitions: ${NEW_NODE}.`, {
+    throw new TidelineError('storage-damaged', `${path} is missing, but there are partitions: ${NEW_NODE_OR_BACKUP}.`, {
       details: { file: path },
     });
   }
@@ -308,7 +308,7 @@ export const readNodeMeta = (fs: FileSystem, directory: string): NodeMeta => {
   if (!whole) {
     throw new TidelineError(
       'storage-damaged',
-      `${path} is damaged, it does not say whose directory this is: ${NEW_NODE}.`,
+      `${path} is damaged, it does not say whose directory this is: ${NEW_NODE_OR_BACKUP}.`,
       { details: { file: path } },
     );
   }

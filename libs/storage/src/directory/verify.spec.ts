@@ -19,13 +19,14 @@ const BATCHES = 60;
  */
 describe('verify', () => {
   let disk: SimulatedDisk;
+  let scheduler: VirtualTime;
 
   const paths = (suffix: string): string[] => disk.files().filter((path) => path.endsWith(suffix));
   const problems = (): readonly DirectoryProblem[] => verifyDataDirectory(disk, 'data').problems;
   const lengthOf = (path: string): number => disk.contents(path).length;
 
   beforeEach(() => {
-    const scheduler = new VirtualTime();
+    scheduler = new VirtualTime();
     disk = new SimulatedDisk(scheduler, new SeededRng(9));
     const directory = openMemberDirectory({ fs: disk, directory: 'data', nodeId: 1 });
     const log = openPartitionLog({
@@ -149,6 +150,27 @@ describe('verify', () => {
       damage(path);
       expectFound(path);
     }
+  });
+
+  test('advises a salvage for a trimmed log only if no checkpoint is left', () => {
+    const log = openPartitionLog({ fs: disk, directory: GROUP_DIRECTORY, group: GROUP, scheduler });
+    log.trimBefore(asOffset(30));
+    let isClosed = false;
+    log.close(() => void (isClosed = true));
+    scheduler.runUntil(() => isClosed);
+    const adviceWithout = (path: string): string[] => {
+      disk.overwrite(path, Buffer.alloc(lengthOf(path)));
+      return problems().flatMap(({ file, advice }) => (file === path ? advice : []));
+    };
+    expect(paths('.checkpoint').map(adviceWithout)).toEqual([
+      ['start the node: it uses the other checkpoint'],
+      [expect.stringContaining('if there are none, tideline salvage')],
+    ]);
+  });
+
+  test('advises a backup for a sole node without its meta file', () => {
+    disk.lose(META);
+    expect(problems()[0].advice).toContain('if the cluster has no other nodes, tideline restore');
   });
 
   test('finds a lost index, hard state and meta file', () => {

@@ -9,7 +9,7 @@ import {
   readCheckpointSync,
 } from '../log/checkpoint-file.js';
 import { adviceOnOlder, type LogEnd } from '../log/log-end.js';
-import { NEW_NODE, adviceOnLost, adviceWithoutPeers } from '../log/lost-log.js';
+import { NEW_NODE_OR_BACKUP, adviceOnLost, adviceWithoutPeers } from '../log/lost-log.js';
 import type { RecoveryFinding } from '../log/partition-log.js';
 import { recoverPartition, type Found } from '../log/recovery.js';
 import { STATE_FILE, StateFile, freshState, inspectState, readStateSync, type StateRecord } from '../log/state-file.js';
@@ -165,7 +165,7 @@ export const verifyLogs = (fs: FileSystem, directory: string, inUse: boolean): D
 const verifyMeta = (fs: FileSystem, directory: string, problems: DirectoryProblem[]): NodeMeta | null => {
   const file = `${directory}/${META_FILE}`;
   const bad = (what: string): null => {
-    problems.push(directoryProblem({ severity: 'damage', file, what, advice: NEW_NODE }));
+    problems.push(directoryProblem({ severity: 'damage', file, what, advice: NEW_NODE_OR_BACKUP }));
     return null;
   };
   if (!fs.existsSync(file)) return bad('the file is missing: this is no data directory, or not a whole one');
@@ -321,17 +321,21 @@ class GroupVerifier {
 
   private verifyCheckpoints(): Offset[] {
     const { fs, directory, group } = this;
-    const advice =
-      (this.state?.baseOffset ?? 0) === 0
-        ? 'nothing; the log is read from its start instead'
-        : 'start the node: it uses the other checkpoint, or asks its peers';
+    const baseOffset = this.state?.baseOffset ?? 0;
+    const damaged = new Map<Offset, string>();
     const all = listCheckpointsSync(fs, directory);
     const good = all.filter((offset) => {
       const checkpoint = readCheckpointSync(fs, directory, group, offset);
       if (typeof checkpoint !== 'string') return true;
-      this.report('damage', checkpointFileName(offset), checkpoint, { position: 0, from: offset, to: offset, advice });
+      damaged.set(offset, checkpoint);
       return false;
     });
+    // A trimmed log cannot be opened without a checkpoint that it continues.
+    const hasOther = good.some((offset) => offset >= baseOffset);
+    const ifTrimmed = hasOther ? 'start the node: it uses the other checkpoint' : adviceOnLost(group);
+    const advice = baseOffset === 0 ? 'nothing; the log is read from its start instead' : ifTrimmed;
+    for (const [offset, what] of damaged)
+      this.report('damage', checkpointFileName(offset), what, { position: 0, from: offset, to: offset, advice });
     const oldest = all.at(-1);
     if (oldest !== undefined && all.length > CHECKPOINTS_KEPT + 1) {
       this.report('warning', checkpointFileName(oldest), 'more checkpoints than are kept');

@@ -5,6 +5,8 @@ import type { StateRecord } from './state-file.js';
 export const NEW_NODE =
   'keep this data directory and start with another, empty one: it joins as a new node, and tideline cluster replace gives it the replicas of the old one';
 export const RESTORE_BACKUP = 'tideline restore brings back a backup';
+/** Advice for a directory that has lost its identity or its log of the metadata, without which it cannot be salvaged. */
+export const NEW_NODE_OR_BACKUP = `${NEW_NODE}; if the cluster has no other nodes, ${RESTORE_BACKUP}`;
 
 /** Advice for a damaged log that no other node has. */
 export const adviceWithoutPeers = (state: StateRecord | null): string => {
@@ -17,7 +19,7 @@ export const adviceWithoutPeers = (state: StateRecord | null): string => {
 /** Advice for a log that has lost its node's vote or acknowledged entries. */
 export const adviceOnLost = (group: GroupId, state: StateRecord | null = null): string =>
   group === META_GROUP
-    ? `${NEW_NODE}; if the cluster has no other nodes, ${RESTORE_BACKUP}`
+    ? NEW_NODE_OR_BACKUP
     : `other nodes replace this replica; if there are none, ${adviceWithoutPeers(state)}`;
 
 /** The error of a lost copy, which must not run again: an empty or shorter log would vote and acknowledge against its earlier promises. */
