@@ -19,7 +19,7 @@ export const damagedLogProblems = (node: ReplicaNode, leader: MetadataLeader | n
     const remedy =
       configuration.voters.length + configuration.learners.length > 1
         ? 'It is being repaired from the other nodes, if one of them has those records'
-        : 'No other replica has those records: tideline backup saves the rest, and tideline salvage makes the log readable without them';
+        : 'No other replica has those records, so fetches of them fail, and tails and consumers wait there: tideline backup saves the rest, and tideline salvage makes the log readable without them';
     const detail = `the log of ${nameOf(id, leader)} is damaged at offsets ${fromOffset} … ${toOffset - 1}${more}. ${remedy}`;
     return { code: 'copy-damaged', view: '', detail };
   });
