@@ -25,13 +25,18 @@ export const writeHostedViews = (fs: FileSystem, dataDir: string, hosted: Hosted
 
 /** Returns null if the file is missing, damaged or of another run. @throws Node's error, if the file cannot be read now */
 export const readHostedViews = (fs: FileSystem, dataDir: string, run: number | undefined): HostedViews | null => {
+  const hosted = readLastHostedViews(fs, dataDir);
+  return hosted?.run === run ? hosted : null;
+};
+
+/** Returns the list of whichever run wrote it last, whose views the node may no longer run. @throws as `readHostedViews` */
+export const readLastHostedViews = (fs: FileSystem, dataDir: string): HostedViews | null => {
   const path = join(dataDir, HOSTED_VIEWS_FILE);
   if (!fs.existsSync(path)) return null;
   const file = fs.openSync(path, { readOnly: true });
   try {
     const [json, checksum] = file.readSync(file.sizeSync(), 0).toString().split('\n');
-    const hosted = json !== '' && checksum === String(crc32(json)) ? (JSON.parse(json) as HostedViews) : null;
-    return hosted?.run === run ? hosted : null;
+    return json !== '' && checksum === String(crc32(json)) ? (JSON.parse(json) as HostedViews) : null;
   } finally {
     file.closeSync();
   }

@@ -1,5 +1,5 @@
 import { toTidelineError } from '#kernel';
-import { readHostedViews, writeHostedViews, type SnapshotSource } from '#snapshots';
+import { readLastHostedViews, writeHostedViews, type SnapshotSource } from '#snapshots';
 import { runIdsOf, type FileSystem } from '#storage';
 
 export interface HostedRecordOptions {
@@ -19,11 +19,10 @@ export class HostedRecord {
   private isSaved = false;
   private hasReported = false;
 
-  /** Takes over the record of the directory's previous run. @throws Node's error, if that cannot be read now */
+  /** Takes over the last record, which may be from before a salvage. @throws Node's error, if that cannot be read now */
   constructor(private readonly options: HostedRecordOptions) {
-    const runs = runIdsOf(options.fileSystem, options.dataDir);
-    this.run = runs.at(-1) ?? 0;
-    this.sources = byKey(readHostedViews(options.fileSystem, options.dataDir, runs.at(-2))?.sources ?? []);
+    this.run = runIdsOf(options.fileSystem, options.dataDir).at(-1) ?? 0;
+    this.sources = byKey(readLastHostedViews(options.fileSystem, options.dataDir)?.sources ?? []);
     this.save();
   }
 
