@@ -60,5 +60,6 @@ export const lossText = ({ lost, viewLosses }: Loss): string =>
 /** The consequences of lost offsets, which hold for a salvage and for a restore. */
 export const LOSS_NOTES: readonly string[] = [
   'A view lacks the lost records, including deletions, unless it is named as whole. Later conditional writes to their keys may then have other outcomes than before.',
+  'Readers of a compacted topic miss the lost records even if its view is whole, until those offsets are older than its recent log (an hour by default).',
   'A transaction across partitions that had records at those offsets is torn.',
 ];

@@ -1,7 +1,15 @@
 import { expect, test } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster } from '#api';
-import { SourceConnection, restoreBackup, salvageDirectory, takeBackup, verifyBackup, type Survey } from '#backup';
+import {
+  SourceConnection,
+  restoreBackup,
+  salvageDirectory,
+  takeBackup,
+  verifyBackup,
+  verifyNodeDirectory,
+  type Survey,
+} from '#backup';
 import { TidelineClient } from '#client';
 import { systemScheduler } from '#kernel';
 import type { OffsetRange } from '#wire';
@@ -10,6 +18,7 @@ import { untilTrue } from '../../support/until-true.js';
 import { call } from './rest-calls.js';
 import { FOLDER, onSeededNodes, type SeededCluster } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
+import { trim } from './trim.js';
 
 const ARGS = ['--topics=sales:1', '--segment-bytes=1MiB', '--request-bytes-max=512KiB'];
 const SNAPSHOTS = [...ARGS, '--snapshot-interval-ms=1000'];
@@ -63,7 +72,7 @@ const keysOn = async (node: SeededNode) => {
 };
 
 const siteOf = ({ simulation: { clock, rng } }: SeededCluster, { disk, name }: SeededNode) => {
-  disk.restart();
+  if (disk.isDown) disk.restart();
   return { fs: disk, dataDir: `${FOLDER}/${name}`, clock, rng, scheduler: systemScheduler };
 };
 
@@ -86,7 +95,10 @@ test(
     const problems = async () => (await call<Cluster>(node, '/v1/cluster')).problems;
     await untilTrue('the scrub to find the damage', async () => (await problems()).length > 0, 30_000);
     expect(await problems()).toMatchObject([
-      { code: 'copy-damaged', detail: expect.stringMatching(/sales\/0 is damaged at offsets \d+/) },
+      {
+        code: 'copy-damaged',
+        detail: expect.stringMatching(/sales\/0 is damaged at offsets \d+.*tails and consumers wait there/),
+      },
     ]);
     await node.stop();
 
@@ -106,6 +118,68 @@ test(
     await pause(20_000);
     await node.stop();
     expect(await keysOn(joined[0])).toEqual({ log: intact, sales: KEYS, counts: KEYS });
+  }),
+);
+
+test(
+  'readers of a salvaged compacted topic miss the lost records until those have left the recent log',
+  onSeededNodes(async (cluster) => {
+    const [node] = await cluster.start({ nodes: 1, args: SNAPSHOTS.slice(1), views: VIEWS });
+    await call(node, '/v1/topics', { body: { name: 'sales', compact: true } });
+    await sell(cluster, node);
+    await node.stop();
+    flipBits(node);
+    await salvage(cluster, node);
+    node.start();
+    await cluster.ready();
+    expect((await keysOn(node)).log).toHaveLength(SALES - 2);
+    await call(node, '/v1/topics/sales', { method: 'PATCH', body: { retention: { ms: 1000 } } });
+    // A gateway remembers for ten seconds where the recent log begins.
+    await pause(11_000);
+    expect((await keysOn(node)).log).toEqual(KEYS);
+  }),
+);
+
+test(
+  'backup, verify and salvage name a projection whose snapshots are lost',
+  onSeededNodes(async (cluster) => {
+    const { clock, rng } = cluster.simulation;
+    const [node] = await cluster.start({ nodes: 1, args: SNAPSHOTS, views: VIEWS });
+    const time = { clock, scheduler: systemScheduler };
+    const folder = { fs: new SimulatedDisk(systemScheduler, rng.fork()), root: '/backup' };
+    const access = { addresses: [node.nativeAddress], hasTls: false, credentials: null, patienceMs: 3000 };
+    const backUp = () =>
+      takeBackup({ ...time, ...folder, source: new SourceConnection({ ...time, ...access }).source });
+    const startUnbuildable = async (): Promise<void> => {
+      node.start();
+      await untilTrue('the status to name the view', async () => {
+        const status = await call<Cluster>(node, '/v1/cluster').catch(() => null);
+        return status?.problems.some(({ code }) => code === 'view-unbuildable') === true;
+      });
+    };
+    const verified = async () => (await verifyNodeDirectory(siteOf(cluster, node))).problems;
+    const lost = { what: expect.stringContaining('counts@1'), advice: expect.stringMatching(/from: 'retained'/) };
+    await trim(node, 'sales', 'sold');
+    const first = await backUp();
+    await node.stop();
+    const snapshots = node.disk.files('').filter((path) => path.includes('/counts@1-0/'));
+    for (const path of snapshots) node.disk.lose(path);
+
+    await startUnbuildable();
+    expect((await backUp()).unsaved).toEqual([
+      {
+        name: 'sales/0',
+        savedAt: first.time,
+        reason: expect.stringContaining('counts@1, partition 0 cannot be built'),
+      },
+    ]);
+    await node.stop();
+    expect(await verified()).toMatchObject([{ severity: 'damage', ...lost }]);
+    expect(await salvage(cluster, node)).toMatchObject({ view: 'log', lostViews: ['counts@1'] });
+    expect(await verified()).toMatchObject([{ severity: 'warning', ...lost }]);
+    await startUnbuildable();
+    await node.stop();
+    expect(await verified()).toMatchObject([{ severity: 'damage', ...lost }]);
   }),
 );
 

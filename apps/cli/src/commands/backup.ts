@@ -60,8 +60,8 @@ export const registerBackupCommands = (program: Command): void => {
     .addHelpText(
       'after',
       `
-A partition without a leader, or a trimmed one without a host for its views, is left out after a minute, or
-after --timeout. A new partition of a split may hold its parent back with it. Without a leader of the metadata
+A partition without a leader, or a trimmed one with a view that no host can give, is left out after a minute,
+or after --timeout. A new partition of a split may hold its parent back with it. Without a leader of the metadata
 nothing is saved, and the exit code is 1. An interrupted run leaves only partial/, which the next one removes.
 A folder belongs to one cluster. If all replicas of some records are damaged, the rest of their partition is
 saved, and their offsets are named (losses with --json).`,
@@ -235,10 +235,11 @@ const hasLoss = ({ lost, viewLosses }: SurveyedPartition): boolean =>
   lost.length > 0 || viewLosses.some(({ lacks }) => lacks.length > 0);
 
 const lackOf = (surveyed: SurveyedPartition): string | null => {
-  const { log, damage, lacksJournal, view } = surveyed;
+  const { log, damage, lacksJournal, view, lostViews } = surveyed;
   if (log !== null) {
     const lacks = [
       ...(view === 'missing' ? ['its view: the log is trimmed, and there is no snapshot'] : []),
+      ...lostViews.map((name) => `view ${name}: the log is trimmed, and no snapshot reaches it`),
       ...(hasLoss(surveyed) ? [lossText(view === 'missing' ? { ...surveyed, viewLosses: [] } : surveyed)] : []),
       ...(lacksJournal ? ['its newest records: the journal or the last log file is missing or damaged'] : []),
     ];
@@ -274,8 +275,10 @@ const printSurvey = ({ clusterId, node, others, users, unnamedLogs, partitions }
     'Writes after these times are lost, even acknowledged ones. Of several disks, salvage the one with the latest.',
   );
   if (partitions.some(hasLoss)) console.log(LOSS_NOTES.join('\n'));
-  if (partitions.some(({ view }) => view === 'missing'))
-    console.log('A backup has the snapshots that those views need: see tideline restore.');
+  if (partitions.some(({ view, lostViews }) => view === 'missing' || lostViews.length > 0))
+    console.log(
+      "A salvage does not bring back a view without a snapshot, but another disk or a backup may have one. Otherwise, delete the view's topic and create it again, or give a projection a higher version with from: 'retained'.",
+    );
   if (others.length > 0)
     console.log(
       `Refused for good: ${others.length === 1 ? 'node' : 'nodes'} ${others.join(', ')}. Switch them off first.`,

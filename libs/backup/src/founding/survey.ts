@@ -21,6 +21,7 @@ import {
 import { joinedRanges, lostHistoryOf } from '../format/lost-offsets.js';
 import { withLog, type Site } from './found-cluster.js';
 import { CopyChoice, type KeptCopy } from './kept-copy.js';
+import { LostViews } from './lost-views.js';
 import { coverLosses, type SnapshotCover } from './snapshot-cover.js';
 
 export interface SurveyedPartition
@@ -31,6 +32,8 @@ export interface SurveyedPartition
   readonly lacksJournal: boolean;
   /** The origin of the map view: its log, a snapshot that is ahead of the log, or nothing. Null if the topic has no view. */
   readonly view: 'log' | 'snapshot' | 'missing' | null;
+  /** The projections and streams that have had snapshots here, and that cannot be built from what is left. */
+  readonly lostViews: readonly string[];
 }
 
 export interface Survey {
@@ -92,6 +95,7 @@ export class DirectorySurvey {
     await this.readMetadata();
     const shortened = salvageJournal(this.dryRun.fs, site.dataDir);
     const ends = new LogEnds(site.fs, site.dataDir, readNodeMeta(site.fs, site.dataDir));
+    const views = new LostViews(this.dryRun, clusterId);
     for (const entry of metadata.topics.values()) {
       const { name: topic, partitions, view } = entry;
       const losses: KeptCopy['lost'][] = [];
@@ -118,20 +122,24 @@ export class DirectorySurvey {
         const own = chosen.kept.filter((kept) => kept.view === topic);
         const origin = view.kind === 'map' ? originOfView(own, found.log) : null;
         for (const { offset, logTime } of chosen.kept) this.note(offset, logTime);
-        this.findings.push({ topic, partition, ...found, ...chosen, lacksJournal, view: origin });
+        const lostViews = await views.of(entry, partition, { ...found, ...chosen });
+        this.findings.push({ topic, partition, ...found, ...chosen, lacksJournal, view: origin, lostViews });
       }
     }
     const nodes = [...metadata.members.nodes.values()].filter(({ id, state }) => id !== node && state !== 'gone');
-    const partitions = this.findings.map(({ topic, partition, log, damage, lost, viewLosses, lacksJournal, view }) => ({
-      topic,
-      partition,
-      log,
-      damage,
-      lost,
-      viewLosses,
-      lacksJournal,
-      view,
-    }));
+    const partitions = this.findings.map(
+      ({ topic, partition, log, damage, lost, viewLosses, lacksJournal, view, lostViews }) => ({
+        topic,
+        partition,
+        log,
+        damage,
+        lost,
+        viewLosses,
+        lacksJournal,
+        view,
+        lostViews,
+      }),
+    );
     const others = nodes.map(({ id }) => id);
     const unnamedLogs = this.unnamedCopies.length;
     return { clusterId, node, others, users: metadata.users.all.size, unnamedLogs, partitions };

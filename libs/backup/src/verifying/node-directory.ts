@@ -8,6 +8,7 @@ import { META_GROUP, asNodeId, asOffset, isTidelineError, nodeOfCopy, type Group
 import {
   archiveNameOf,
   readHostedViews,
+  readLastHostedViews,
   readNote,
   snapshotSourcesIn,
   snapshotsDirectoryOf,
@@ -97,11 +98,12 @@ class DirectoryCheck {
       const membership = meta.membership!;
       const survey = new DirectorySurvey(this.options, membership);
       const hosted = readHostedViews(fs, dataDir, runIdsOf(fs, dataDir).at(-1));
+      const onceHosted = (hosted ?? readLastHostedViews(fs, dataDir))?.sources ?? [];
       const snapshots = await this.readSnapshots(survey);
       const { metadata, logs } = await this.checkLogs(survey, meta, snapshots);
       const { clusterId, nodeId: node } = membership;
       const { inUse } = this.report;
-      const views = new ViewCheck({ dataDir, inUse, clusterId, node, metadata, logs, snapshots, hosted });
+      const views = new ViewCheck({ dataDir, inUse, clusterId, node, metadata, logs, snapshots, hosted, onceHosted });
       this.problems.push(...views.run());
       await this.reading(join(dataDir, CATALOG_FILE), async () => this.checkCatalog(snapshots, hosted));
     });

@@ -1,12 +1,11 @@
 import { keptCopies, viewHostsOf, type ClusterMetadata, type TopicEntry } from '#cluster';
 import { topicIdOf } from '#command-log';
-import { asOffset, asPartitionId, shownViewOf, type NodeId } from '#kernel';
+import { asOffset, asPartitionId, isReservedName, shownViewOf, type NodeId } from '#kernel';
 import type { Bookmarks } from '#replica';
 import { snapshotFolderOf, snapshotsDirectoryOf, type HostedViews, type SnapshotSource } from '#snapshots';
 import { directoryProblem, type DirectoryProblem, type GroupReport } from '#storage';
-import { startRecordOf, startWriterOf } from '#wire';
 import type { ViewSnapshots } from '../founding/survey.js';
-import { hasStart, type ViewHoldings } from './view-start.js';
+import { hasStart, startRecordIn, type ViewHoldings } from '../format/view-start.js';
 
 /** A log of this directory in which no damage was found. */
 export interface IntactLog extends Pick<GroupReport, 'baseOffset' | 'lastOffset'> {
@@ -28,11 +27,23 @@ export interface ViewCheckOptions {
   readonly snapshots: readonly ViewSnapshots[];
   /** Null if it is not known which views the node runs. */
   readonly hosted: HostedViews | null;
+  /** The views in the last list of hosted views, even if a salvage or an earlier release has used the directory since. */
+  readonly onceHosted: readonly SnapshotSource[];
 }
 
-const WITHOUT_HOSTS =
-  'put intact copies of its newest snapshots back, or restore a backup. tideline salvage goes on without the lost entries';
-const WITH_HOSTS = `start the node: it fetches a snapshot from another host. If none has one, ${WITHOUT_HOSTS}`;
+/** Says how to go on without a view's entries. A salvage helps only with the system's topics, which cannot be deleted. */
+const lastResortFor = ({ view }: SnapshotSource): string => {
+  if (view.includes('@')) return "a higher version with from: 'retained' begins without the lost events";
+  return isReservedName(view)
+    ? 'remove this folder and run tideline salvage, which starts the partition empty'
+    : 'delete the topic and create it again, which loses all its entries';
+};
+
+const adviceWithoutHosts = (source: SnapshotSource): string =>
+  `put intact copies of its newest snapshots back, or restore a backup. Without either, ${lastResortFor(source)}`;
+
+const adviceWithHosts = (source: SnapshotSource): string =>
+  `start the node: it fetches a snapshot from another host. If none has one, ${adviceWithoutHosts(source)}`;
 
 /** Finds the views that a node could not build from its directory. Pure. */
 export class ViewCheck {
@@ -50,8 +61,8 @@ export class ViewCheck {
   }
 
   run(): DirectoryProblem[] {
-    const { metadata, clusterId, snapshots, hosted } = this.options;
-    const known = [...snapshots.map(({ source }) => source), ...(hosted?.sources ?? [])];
+    const { metadata, clusterId, snapshots, onceHosted } = this.options;
+    const known = [...snapshots.map(({ source }) => source), ...onceHosted];
     for (const topic of metadata.topics.values()) {
       const topicId = topicIdOf(clusterId, topic.partitions[0]);
       const views = new Set(known.filter((source) => source.topicId === topicId).map(({ view }) => view));
@@ -72,12 +83,11 @@ export class ViewCheck {
     const log = this.options.logs.get(topic.partitions[source.partition]);
     if (log === undefined) return null;
     const snapshots = this.snapshots.get(this.folderOf(source))?.intact.map(({ offset }) => offset) ?? [];
-    const bookmark = source.view === topic.name ? undefined : log.bookmarks?.of(startWriterOf(source.view));
-    return { log, snapshots, record: bookmark === undefined ? null : startRecordOf(bookmark) };
+    return { log, snapshots, record: source.view === topic.name ? null : startRecordIn(log.bookmarks, source.view) };
   }
 
   private checkWithLog(topic: TopicEntry, source: SnapshotSource): void {
-    const { metadata, node, hosted, inUse } = this.options;
+    const { metadata, node, hosted, onceHosted, inUse } = this.options;
     const group = topic.partitions[source.partition];
     const place = metadata.places.get(group);
     const holdings = this.holdingsOf(topic, source);
@@ -109,15 +119,16 @@ export class ViewCheck {
       this.holdingsOf(topic, { ...source, partition: asPartitionId(partition) });
     if (hasStart(topic, source.partition, ofPartition)) return this.reportFiles(source, 'warning');
     const isCertain = isRun || damaged.length > 0;
-    // Without the list of hosted views, a start record shows that the version has run here, but not that it still does.
-    const mayBeRun = hosted === null && (intact.length > 0 || holdings.record?.stage === 'final');
+    // An outdated list or a start record shows that the version has run here, but not that it still does.
+    const wasListed = onceHosted.some((each) => this.folderOf(each) === folder);
+    const mayBeRun = hosted === null && (wasListed || intact.length > 0 || holdings.record?.stage === 'final');
     if (!isCertain && !mayBeRun) return;
     // A log is trimmed as far as most hosts' snapshots reach, so one of several hosts may be behind without any damage.
     const isLoss = hosts.length === 1 || damaged.length > 0 || (intact.length === 0 && this.hosted.has(folder));
     const newest = Math.max(0, ...intact.map(({ offset }) => offset));
     const best = newest === 0 ? 'there is no intact snapshot' : `its newest intact snapshot is at offset ${newest}`;
     const history = baseOffset > 0 ? `its log begins at offset ${baseOffset + 1}` : "its parent's log is trimmed";
-    const advice = hosts.length === 1 ? WITHOUT_HOSTS : WITH_HOSTS;
+    const advice = hosts.length === 1 ? adviceWithoutHosts(source) : adviceWithHosts(source);
     this.reportFiles(source, 'damage');
     this.problems.push(
       directoryProblem({
@@ -140,7 +151,7 @@ export class ViewCheck {
     this.reportFiles(source, isLost ? 'damage' : 'warning');
     if (!isLost) return;
     const what = `${nameOf(source)} has no intact snapshot left, so it cannot be built from this directory if its log is trimmed`;
-    this.problems.push(directoryProblem({ severity: 'damage', file: folder, what, advice: WITH_HOSTS }));
+    this.problems.push(directoryProblem({ severity: 'damage', file: folder, what, advice: adviceWithHosts(source) }));
   }
 
   private reportFiles(source: SnapshotSource, severity: DirectoryProblem['severity']): void {

@@ -1,5 +1,6 @@
 import { birthOf, type WithSplits } from '#kernel';
-import type { StartRecord } from '#wire';
+import type { Bookmarks } from '#replica';
+import { startRecordOf, startWriterOf, type StartRecord } from '#wire';
 
 /** The snapshots and the log that a data directory has for one partition of a view. */
 export interface ViewHoldings {
@@ -10,6 +11,10 @@ export interface ViewHoldings {
   /** The record that says where a version of a projection or a stream begins; null if there is none. */
   readonly record: StartRecord | null;
 }
+
+/** Returns the start record of a version, given the bookmarks of a log if those are known. */
+export const startRecordIn = (bookmarks: Bookmarks | null, view: string): StartRecord | null =>
+  bookmarks && startRecordOf(bookmarks.of(startWriterOf(view)));
 
 /**
  * Whether a node can build a view of a partition from its own directory, by the rules of the materializer's start-sources.ts: from a
