@@ -74,7 +74,12 @@ test('with separate programs, every gateway shows the stuck groups, and a failur
   const note = ({ key, value }: TailRecord): void =>
     void got.set(String(key), [...(got.get(String(key)) ?? []), Number(value)]);
   for (let n = 0; n < 2; n++) startConsumer(client, 'orders', { group: 'billing', deadLetterTopic: 'dead' }, note);
-  await untilTrue('the replay', async () => (await one.describe('billing')).deadLetters?.[0].waiting === 0);
+  await untilTrue('the replay', async () => (await one.describe('billing')).deadLetters?.[0].waiting === 0).catch(
+    async (cause: unknown) => {
+      const group = JSON.stringify(await one.describe('billing'));
+      throw new Error(`${[...got.values()].flat().length} letters were handled, and the group is ${group}`, { cause });
+    },
+  );
   expect(got.size).toBe(50);
   for (const [key, values] of got)
     expect(values).toEqual(Array.from({ length: LETTERS / 50 }, (_, i) => Number(key.slice(1)) + 50 * i));
