@@ -139,6 +139,16 @@ describe('memory', () => {
     expect(log.termAt(asOffset(2))).toBe(1);
   });
 
+  test('entries that were settled at the previous sweep are dropped, except for the newest settled one', () => {
+    const log = filledLog();
+    const sweep = (settled: number): number => {
+      log.dropCached(asOffset(settled), Infinity);
+      log.dropOld();
+      return log.cachedFrom;
+    };
+    expect([sweep(4), sweep(9), sweep(9), sweep(10), sweep(10)]).toEqual([1, 5, 6, 10, 10]);
+  });
+
   test('the cache stays bounded and readable while entries are appended and dropped', () => {
     const log = new EntryLog(EMPTY);
     for (let i = 1; i <= 20_000; i++) {

@@ -8,8 +8,8 @@ import type { Entry, LogSummary } from './types.js';
  *       │ terms known        │ entries in memory │ never evicted     │
  *     ──┴────────────────────┴───────────────────┴──────────────────┘
  *
- * Settled = committed and durable here. Settled entries stay in memory up to a number of bytes, for followers that are a little behind;
- * older ones are read back from storage. An entry is never split: every position that is sent from is the start of an entry.
+ * Settled = committed and durable here. Settled entries stay in memory up to a number of bytes and for a limited time, for followers that
+ * are a little behind; older ones are read back from storage. An entry is never split: every position that is sent from is the start of an entry.
  */
 
 /** The size that limits assume for an entry made by the core, which the driver encodes only later. */
@@ -41,6 +41,8 @@ export class EntryLog {
   private headTotal = 0;
   private settledTotal = 0;
   private total = 0;
+  /** The value of `settledTotal` at the last call of `dropOld`. */
+  private oldTotal = 0;
 
   /** The last slice handed out: peers in step and the log writer share one array. */
   private shared: readonly Entry[] = NO_ENTRIES;
@@ -221,6 +223,12 @@ export class EntryLog {
   /** Evicts settled entries beyond `bytesMax`, the newest included, so that an idle log does not keep one large entry for ever. */
   dropOversized(bytesMax: number): void {
     while (this.settledMemoryBytes > bytesMax && this.head < this.settled) this.evictOne();
+  }
+
+  /** Evicts the entries that were settled at the previous call already. The newest one stays. */
+  dropOld(): void {
+    while (this.head < this.settled - 1 && this.totals[this.head] <= this.oldTotal) this.evictOne();
+    this.oldTotal = this.settledTotal;
   }
 
   private evictOne(): void {

@@ -47,6 +47,9 @@ import type {
   Role,
 } from './types.js';
 
+/** A committed entry stays cached for one to two times this many ticks. Otherwise a quiet log would take hours to fill its cache, like a leak. */
+const CACHE_AGE_TICKS = 1200;
+
 /**
  * The consensus core of one partition on one node. This class dispatches each input to its handler.
  *
@@ -195,6 +198,7 @@ export class RaftCore {
     this.state.log.dropOversized(this.state.options.cacheBytesMax);
     const { state } = this;
     state.now++;
+    if (state.now % CACHE_AGE_TICKS === 0) state.log.dropOld();
     if (state.role !== 'leader') {
       state.elapsed++;
       if (state.elapsed < state.timeout) return;
