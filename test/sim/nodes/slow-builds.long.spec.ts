@@ -12,8 +12,8 @@ import type { SeededNode } from './seeded-node.js';
 
 /** More rows than a query may read without an index. */
 const ROWS = 12_000;
-/** A build takes this long for each row, so all rows take longer than a read may wait. */
-const ROW_MS = 1;
+/** A build takes this long for each row, so all rows take longer than a read may wait, and than all reads of a test. */
+const ROW_MS = 2;
 
 const viewsOf = ({ topic = '', view = '' } = {}): string => `
   import { z } from 'zod';

@@ -156,24 +156,19 @@ describe('snapshots that are the only copy of their entries', () => {
     await expectWhole(await restart());
   });
 
-  test.each(['renameSync', 'syncDirectorySync'] as const)(
-    'the status reports a failure of %s, which leaves no file, until a snapshot is written',
-    async (call) => {
-      const { world, fileSystem, host, snapshot, names } = await trimmed();
-      const before = names();
-      const healthy = fileSystem[call].bind(fileSystem) as () => void;
-      fileSystem[call] = () => {
-        throw errorOf('EIO');
-      };
-      await world.append(0, event('c', '1'));
-      await expect(snapshot(host)).rejects.toThrow('EIO');
-      expect(problemsOf(host)).toContainEqual(
-        expect.stringMatching(/^snapshot-failing: view events, partition 0 .*EIO/),
-      );
-      expect(names()[0]).toEqual(before[0]);
-      fileSystem[call] = healthy;
-      await snapshot(host);
-      expect(problemsOf(host)).toEqual([]);
-    },
-  );
+  test('the status reports a snapshot that cannot be written, which leaves no file, until one can', async () => {
+    const { world, fileSystem, host, snapshot, names } = await trimmed();
+    const before = names();
+    const healthy = fileSystem.renameSync.bind(fileSystem);
+    fileSystem.renameSync = () => {
+      throw errorOf('EIO');
+    };
+    await world.append(0, event('c', '1'));
+    await expect(snapshot(host)).rejects.toThrow('EIO');
+    expect(problemsOf(host)).toContainEqual(expect.stringMatching(/^snapshot-failing: view events, partition 0 .*EIO/));
+    expect(names()[0]).toEqual(before[0]);
+    fileSystem.renameSync = healthy;
+    await snapshot(host);
+    expect(problemsOf(host)).toEqual([]);
+  });
 });

@@ -42,12 +42,6 @@ export interface WriteOptions extends Pick<SnapshotWrite, 'cancelled' | 'pace'> 
   readonly archive?: Promise<ArchiveState> | undefined;
 }
 
-interface KeptSnapshots {
-  /** The new snapshot. */
-  readonly entry: SnapshotEntry;
-  readonly left: readonly SnapshotEntry[];
-}
-
 /** Writes, serves and deletes the snapshots in the list. A snapshot is deleted only for a newer one that was read back, or with its view. */
 export class SnapshotStore extends SnapshotList<SnapshotStoreOptions> {
   /** For each path, when a piece of the file was last read, or the file was written for a reader. */
@@ -116,27 +110,21 @@ export class SnapshotStore extends SnapshotList<SnapshotStoreOptions> {
     }
     if (!isWritten) return null;
     let isReplaced = true;
-    let kept: KeptSnapshots;
+    const undo = async (written: string, error: unknown): Promise<never> => {
+      // Each attempt is at another offset, so a failure that lasts would otherwise fill the disk.
+      if (written !== path || !isReplaced) await this.unlink(written);
+      if (!isReplaced) await this.unlink(notePathOf(path));
+      throw error;
+    };
     try {
       isReplaced = fileSystem.existsSync(path);
       await writeNote(fileSystem, path, { ...(await archive), createdAt: clock.wallMs() });
       fileSystem.renameSync(temporary, path);
-      this.forget(path);
-      fileSystem.syncDirectorySync(folder);
-      kept = await this.keptWith(source, path, level);
     } catch (error) {
-      // Each attempt is at another offset, so a failure that lasts would otherwise fill the disk.
-      for (const name of isReplaced ? [temporary] : [temporary, path, notePathOf(path)]) await this.unlink(name);
-      throw error;
+      return undo(temporary, error);
     }
-    this.remember(source, kept.left);
-    await this.discardAllBut(folder, kept.left);
-    return kept.entry;
-  }
-
-  /** Returns the snapshots that stay, now that there is a new one at this path. Rejects if the new one must not replace any. */
-  private async keptWith(source: SnapshotSource, path: string, level: number): Promise<KeptSnapshots> {
-    const folder = this.folder(source);
+    this.forget(path);
+    fileSystem.syncDirectorySync(folder);
     const entries = this.entriesOf(source);
     const entry = entries.find((each) => each.path === path)!;
     if (entry.failure !== null)
@@ -145,8 +133,10 @@ export class SnapshotStore extends SnapshotList<SnapshotStoreOptions> {
     const verified = left.filter((each) => each.verified);
     if (level >= LEVEL_OF.snapshotFolders) this.earlier?.forget(source, folder);
     // After a rollback, only the listed snapshots would be found. So an unlisted one must not let the log be trimmed, or replace another.
-    else await this.earlier?.list(source, folder, verified);
-    return { entry, left };
+    else await this.earlier?.list(source, folder, verified).catch((error: unknown) => undo(path, error));
+    this.remember(source, left);
+    await this.discardAllBut(folder, left);
+    return entry;
   }
 
   private async discardAllBut(folder: string, left: readonly SnapshotEntry[]): Promise<void> {
