@@ -195,15 +195,16 @@ test('no transaction stays open after a salvage, also of a disk that lacks the g
   await open(2);
   await producers.close();
   await started.pop()!.stop();
-  for (const hasGroups of [true, false]) {
+  for (const ofGroups of ['log', 'snapshots', 'nothing']) {
     const disk = newPath();
     copyFolder(live, disk);
     const groups = readdirSync(disk).find(
       (name) => name.startsWith('group-') && isGroupsLog(Number(name.slice(6)) as GroupId),
     );
-    if (!hasGroups) rmSync(join(disk, groups!), { recursive: true });
+    if (ofGroups !== 'log') rmSync(join(disk, groups!), { recursive: true });
+    if (ofGroups === 'nothing') rmSync(join(disk, 'snapshots'), { recursive: true });
     await salvageDirectory({ ...offlineSite(disk, node.clock), confirm: async () => undefined });
-    expect(await stateOf(await startOn(disk))).toEqual(stateWith('1', hasGroups ? 1 : null));
+    expect(await stateOf(await startOn(disk))).toEqual(stateWith('1', ofGroups === 'nothing' ? null : 1));
   }
 });
 
