@@ -174,8 +174,8 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     if (this.options.pool.isSeed(from) && region !== undefined && !isKnown) this.region = region;
     const near = nodes.filter((each) => each.region === this.region && each.addresses['native'] !== undefined);
     const first = near.length === 0 ? 0 : this.regionSeed % near.length;
-    // A node that has just joined may have no address for clients and no region yet, which does not put it into another region.
-    const isOneRegion = new Set(nodes.map((each) => each.region).filter((name) => name !== '')).size <= 1;
+    // A node that has just joined has no address for clients yet, which does not put it into another region.
+    const isOneRegion = nodes.every((each) => each.region === this.region);
     this.near = isOneRegion ? [] : [...near.slice(first), ...near.slice(0, first)].map(({ id }) => id);
     this.connectElsewhere();
   }
