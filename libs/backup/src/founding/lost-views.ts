@@ -7,7 +7,7 @@ import { hasStart, startRecordIn, type ViewHoldings } from '../format/view-start
 import { withLog, type Site } from './found-cluster.js';
 import type { KeptCopy } from './kept-copy.js';
 
-/** What a salvage keeps of a partition. */
+/** The log and the snapshots of a partition that a salvage keeps. */
 interface KeptPartition extends Pick<KeptCopy, 'copy' | 'log'> {
   readonly trimmedUpTo: number;
   readonly kept: readonly { readonly view: string; readonly offset: number }[];
