@@ -7,6 +7,7 @@ import { REAL_SIZES, SMALL_SIZES } from '../streams/stream-sizes.js';
 import { CHAIN_STARTS, type Swarm } from '../swarm.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
+import { topicOf, until } from './split-steps.js';
 import { STREAMS_UNDER_FAULTS, STREAM_CHANGES } from './streams.js';
 
 /** A waiting tap takes more than this many bytes. */
@@ -18,9 +19,9 @@ const addedWhen =
   (chain: Swarm['chain']): Script['swarm'] =>
   (given) => ({ ...STREAM_CHANGES.swarm(given), hasStreams: false, chain });
 
-/** Keeps all hosts from applying a stream's first partition. Returns the function that ends this. */
-const lag = (world: World, { name }: StreamRoute): (() => void) => {
-  const backlogs = world.machines.map(({ views }) => views!.hosted.partition(viewOfStream(name), 0).backlog);
+/** Keeps all hosts from applying one partition of a stream. Returns the function that ends this. */
+const lag = (world: World, { name }: StreamRoute, partition = 0): (() => void) => {
+  const backlogs = world.machines.map(({ views }) => views!.hosted.partition(viewOfStream(name), partition).backlog);
   for (const backlog of backlogs) backlog.pause('turn');
   return () => {
     for (const backlog of backlogs) backlog.resume('turn');
@@ -44,6 +45,33 @@ export const CHAIN_LAGS: Script = {
     chain.settle();
     chain.load(2000, () => chain.goLive());
     world.run(2000);
+  },
+};
+
+/**
+ * A new partition has a backlog at its birth, and must wait for another input of its target. It still gets its first snapshot. Its parent
+ * takes none until then, and so could not hand over to a later version, for which the new partition may be waiting in turn.
+ */
+export const CHAIN_CHILD_WAITS: Script = {
+  swarm: addedWhen('before'),
+  play(world) {
+    const chain = world.chain!;
+    Object.assign(STREAM_SIZES, SMALL_SIZES);
+    chain.hosts.settle();
+    const count = topicOf(world, TAPS)!.partitions.length;
+    const [catchUpParent, catchUpOther] = [lag(world, BY_USER, 0), lag(world, BY_USER, 1)];
+    chain.operator.split(TAPS);
+    until(world, TAPS, 'split', ({ partitions }) => partitions.length > count);
+    chain.load(12_000);
+    chain.untilWritten();
+    catchUpParent();
+    world.run(12_000);
+    for (const { id, views } of world.machines) {
+      const { snapshotOffset } = views!.hosted.partition(viewOfStream(BY_USER.name), count);
+      must(snapshotOffset > 0, 72, `the new partition on node ${id} has no snapshot`);
+    }
+    catchUpOther();
+    chain.settle();
   },
 };
 

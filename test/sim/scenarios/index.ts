@@ -8,7 +8,7 @@ import { SKIPS } from './skips.js';
 import { LAST_PROJECTION, MOVED_PROJECTION } from './moved-projection.js';
 import { HASTY_RESTARTS, TAKEOVER } from './second-day.js';
 import { versionsOfView } from './versions.js';
-import { CHAIN_CHANGES, CHAIN_LAGS, CHAIN_UNDER_FAULTS } from './chains.js';
+import { CHAIN_CHANGES, CHAIN_CHILD_WAITS, CHAIN_LAGS, CHAIN_UNDER_FAULTS } from './chains.js';
 import {
   STREAM_STALLS,
   STREAMS_UNDER_FAULTS,
@@ -74,6 +74,7 @@ export const SCENARIOS = {
   'stream-late-fence': STREAM_LATE_FENCE,
   'stream-faults': STREAMS_UNDER_FAULTS,
   'chain-lags': CHAIN_LAGS,
+  'chain-child-waits': CHAIN_CHILD_WAITS,
   'chain-changes': CHAIN_CHANGES,
   'chain-faults': CHAIN_UNDER_FAULTS,
   'transaction-steps': TRANSACTION_STEPS,

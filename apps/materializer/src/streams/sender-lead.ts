@@ -37,10 +37,15 @@ export class SenderLead {
     await (this.waiting ??= this.wait().finally(() => (this.waiting = null)));
   }
 
-  /** A partition that applies nothing more needs an empty outbox for its last snapshot. */
+  /**
+   * A snapshot needs an empty outbox, and two snapshots cannot wait for the other inputs. One is the last of a partition that applies
+   * nothing more. The other is the first after a split: the parent takes none before it, and so could not hand over to a later version.
+   * The partition applies nothing meanwhile, so it passes the limit by one outbox at most.
+   */
   private get mustFinish(): boolean {
-    const { isClosed, stream } = this.hosted;
-    return isClosed || stream.isStopping || stream.halt !== null;
+    const { isClosed, stream, view, snapshotOffset, backlog } = this.hosted;
+    const takesFirstSnapshot = view.isSplit && snapshotOffset === 0 && backlog.isPausedFor('snapshot');
+    return isClosed || stream.isStopping || stream.halt !== null || takesFirstSnapshot;
   }
 
   private async wait(): Promise<void> {
