@@ -141,6 +141,11 @@ export const STREAM_CLOCK_GAP: Script = {
     streams.client.order(MIRROR);
     world.run(6000);
     must(streams.client.reads.length === before, 74, 'a read is answered while earlier orders wait for their time');
+    const reasons = world.machines
+      .flatMap(({ views }) => [...views!.hosted.values()].flatMap(({ partitions }) => partitions))
+      .flatMap((hosted) => hosted?.awaitedInput?.reason ?? [])
+      .join('\n');
+    must(reasons.includes("a node's clock is or was wrong"), 74, `no stream names the clocks: ${reasons}`);
     streams.settle();
   },
 };

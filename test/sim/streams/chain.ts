@@ -25,8 +25,10 @@ import {
   chainTo,
 } from './chain-streams.js';
 import type { LastState, Tap } from './chain-streams.js';
+import { closeClockGap } from './clock-gap.js';
 import { settled, summedUp, tallied } from './naive-chain.js';
 import { OLD_MS, PUNCTUAL_MS, timedRecordsOf } from './send-times.js';
+import { PATIENCE_MS } from './stream-client.js';
 import { ARRIVAL_MS, StreamHosts } from './stream-hosts.js';
 import { StreamOperator } from './stream-operator.js';
 import { drawSizes, sizesAfterFaults } from './stream-sizes.js';
@@ -126,6 +128,7 @@ export class Chain {
     const before = this.reads;
     this.hosts.within(ARRIVAL_MS, 74, () => {
       if (this.reads > before) return '';
+      closeClockGap(this.world, TAPS, PATIENCE_MS);
       this.read();
       return `no read succeeds: ${this.problem}`;
     });

@@ -31,6 +31,8 @@ const STUCK_READ = { minMs: 1, maxMs: 100 };
 const INPUT_KNOWN_MS = 5_000;
 /** A timer is looked at this often, since the wall clock may jump. */
 const SLEEP_MS_MAX = 5_000;
+/** The log times of partitions differ by less than this while all clocks are right. */
+const CLOCKS_APART_MS = 5_000;
 
 /** Why a partition's time gets no further. The reason is a phrase, and is empty if it is not known. */
 export type Holdup = Pick<TimeAnswer, 'reason' | 'awaitsProducers'>;
@@ -216,10 +218,13 @@ export class Timekeeper implements StreamTime {
     this.eventsFrom = Math.max(this.eventsFrom, isAtEnd && !isUntimed ? barrier.time : clock.logTime);
     if (!isAtEnd) return;
     this.own = this.holdupAt(clock, this.eventsFrom);
+    const isAfterOutage = this.own !== NO_HOLDUP;
+    if (!isAfterOutage && wanted - this.eventsFrom > CLOCKS_APART_MS)
+      this.own = { ...NO_HOLDUP, reason: HOLDUPS.clocks(this.hosted.target.topic, wanted - this.eventsFrom) };
     // A new leader's log time is ahead for a moment. After a handover, the stream goes by this host's clock meanwhile.
     const wallTime = Math.min(host.clock.wallMs(), barrier.time);
     const { resumesAt = null, settings } = clock.rule ?? {};
-    const isResumed = resumesAt !== null && settings?.delayMs === 0 && resumesAt <= wallTime && this.own !== NO_HOLDUP;
+    const isResumed = resumesAt !== null && settings?.delayMs === 0 && resumesAt <= wallTime && isAfterOutage;
     if (isResumed && clock.time < Math.min(wanted, wallTime)) await this.note('live', wallTime);
     // Timers and waiting events run only when a batch comes.
     else if (stream.nextDue <= Math.min(wanted, clock.watermarkAt(this.eventsFrom))) await this.note('live');
