@@ -21,6 +21,8 @@ const viewsOf = (isMended = false) => `
   @View({ topic: steps, name: 'copied', version: 1, onError: 'halt' })
   export class Copied { @Apply() put(_state, { value }) { if (value < 0 && ${!isMended}) throw new Error('negative'); return value; } }`;
 const SLOW_MS = 300;
+/** A page tries without a hold for 200 ms. It may then just miss one, and wait for its 500 ms, the rest of 200 ms, and the next one's reads. */
+const RESULT_WITHIN_MS = 1_200;
 const ACCOUNTS = ['ann', 'bob', 'cy', 'dee'];
 const TOKENS = ['a', 'b', 'd'];
 const STEPS = ['a', 'b', 'd'];
@@ -54,7 +56,7 @@ const withWarnings = (story: (cluster: SeededCluster, warnings: readonly string[
     await story(cluster, warnings).finally(() => spy.mockRestore());
   });
 
-/** Starts writers that keep the rules of `pagesOf` at every moment. Resolves with a function that stops them. */
+/** Starts writers that keep the rules of `pagesOf` at every moment. `writtenAt` gets the times at which each has finished a turn. */
 const startWriters = async ({ simulation }: SeededCluster, client: TidelineClient, pauseMs: () => number) => {
   await client.set('vault', 'all', json(1000));
   await client.set('tokens', 'a', json(0));
@@ -81,14 +83,28 @@ const startWriters = async ({ simulation }: SeededCluster, client: TidelineClien
     await client.del('users', `u${n - 2}`);
   };
   let isStopped = false;
-  const loops = [transfer, moveToken, step, replacePost].map(async (write) => {
+  const writtenAt: Record<string, number[]> = {};
+  const loops = Object.entries({ transfer, moveToken, step, replacePost }).map(async ([name, write]) => {
     for (let n = 1; !isStopped; n++) {
       await write(n);
+      (writtenAt[name] ??= []).push(performance.now());
       const ms = pauseMs();
       if (ms > 0) await sleep(ms);
     }
   });
-  return () => ((isStopped = true), Promise.all(loops));
+  return { writtenAt, stop: () => ((isStopped = true), Promise.all(loops)) };
+};
+
+/** The writer that changes each page. */
+const WRITERS: Record<string, string> = {
+  'accounts in turn': 'transfer',
+  'accounts, slowly': 'transfer',
+  'absent keys': 'moveToken',
+  'one list of two partitions': 'moveToken',
+  'plain writes': 'step',
+  'a topic, its projection and its derived view': 'step',
+  'posts, then their authors': 'replacePost',
+  slowAuthors: 'replacePost',
 };
 
 /** Returns functions that throw unless their reads are of one moment. Each returns something that changes all the time. */
@@ -141,7 +157,7 @@ test(
     const { simulation } = cluster;
     const nodes = await cluster.start({ views: viewsOf() });
     const [writer, reader] = [await connect(nodes), await connect(nodes)];
-    const stop = await startWriters(cluster, writer, () => simulation.pick([0, 0, 20, 200]));
+    const { stop } = await startWriters(cluster, writer, () => simulation.pick([0, 0, 20, 200]));
     const pages = Object.entries(pagesOf(reader, () => sleep(simulation.upTo(100))));
     const followed = pages.map(([name, read]) => ({ name, read, seen: follow(reader, read) }));
     const [killed, still] = [simulation.pick(nodes), simulation.pick(nodes)];
@@ -170,7 +186,7 @@ test(
 );
 
 test(
-  'under writers that never pause, a user who may only read gets a result of each page every second, also from slow functions',
+  'under writers that never pause, a user who may only read gets a result of each page about a second after each write, also from slow functions',
   withWarnings(async (cluster, warnings) => {
     const nodes = await cluster.start({ views: viewsOf() });
     const userWith = (name: string, allow: string[], token?: string) =>
@@ -183,7 +199,7 @@ test(
       await connect(nodes, token),
       await connect(nodes, (await userWith('ann', allow, token)).token),
     ];
-    const stop = await startWriters(cluster, writer, () => 0);
+    const { stop, writtenAt } = await startWriters(cluster, writer, () => 0);
     const slowAuthors = async () => {
       const { entries } = await reader.view('posts').find();
       await sleep(SLOW_MS);
@@ -206,12 +222,14 @@ test(
     await sleep(2000);
     const endMs = performance.now();
     for (const { name, seen } of followed) {
-      const gaps = [...seen.times.slice(1), endMs].map((ms, i) => Math.round(ms - seen.times[i]));
-      expect([name, seen.error, gaps.filter((ms) => ms > 1000 + (name.includes('slow') ? SLOW_MS : 0))]).toEqual([
+      const writes = writtenAt[WRITERS[name]].filter((ms) => ms >= seen.times[0]);
+      const waits = writes.map((ms) => Math.round((seen.times.find((each) => each > ms) ?? endMs) - ms));
+      expect(writes.length).toBeGreaterThan(1);
+      expect([
         name,
-        undefined,
-        [],
-      ]);
+        seen.error,
+        waits.filter((ms) => ms > RESULT_WITHIN_MS + (name.includes('slow') ? SLOW_MS : 0)),
+      ]).toEqual([name, undefined, []]);
     }
     await stop();
     expect(warnings).toEqual([]);
