@@ -80,13 +80,6 @@ test('nodes with two releases leave the settings as they are, until tideline app
   const unchanged = { partitions: [{}, {}], retention: { ms: 7_200_000 }, expiredTo: 'ended' };
   expect(await callTideline(at('apply', file))).toMatchObject({ code: 0, stdout: 'all topics are as declared\n' });
 
-  // A client takes a node that has not reported its region yet for one of another region, and then asks any node.
-  await untilTrue('the regions of all nodes', async () => {
-    const statuses = await Promise.all(
-      cluster.launcher.processes.map(({ url }) => fetch(`${url}/v1/cluster`).then((answer) => answer.json())),
-    );
-    return (statuses as { nodes: { region: string }[] }[]).every(({ nodes }) => nodes.every(({ region }) => region));
-  });
   expect(await callTideline(['--address', cluster.addresses[1], 'view', 'describe', 'usage'])).toMatchObject({
     stderr: expect.stringMatching(/^as node 2 sees it; tideline cluster status/),
   });

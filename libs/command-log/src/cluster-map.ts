@@ -15,6 +15,7 @@ import {
   type Rng,
   type Scheduler,
   randomBelow,
+  spansRegions,
 } from '#kernel';
 import type { DeadlineWheel } from '#net';
 import { BehaviorSubject, type Observable } from 'rxjs';
@@ -71,9 +72,6 @@ const withMetadataOf = (
   description: ClusterDescription,
   { metadataOffset, nextGroup, topics, level }: ClusterDescription,
 ): ClusterDescription => ({ ...description, metadataOffset, nextGroup, topics, level });
-
-export const spansRegions = ({ nodes }: ClusterDescription): boolean =>
-  nodes.some(({ region }) => region !== nodes[0].region);
 
 /** Whether the describing node reaches no node of another region, although there are some. */
 export const isCutOff = ({ node: own, nodes }: ClusterDescription): boolean => {
@@ -386,7 +384,7 @@ export class ClusterMap {
   }
 
   get hasSeveralRegions(): boolean {
-    return spansRegions(this.known);
+    return spansRegions(this.known.nodes);
   }
 
   /** Returns a region with voters of the partition if a majority of them are in other regions and none of those is alive, else null. */

@@ -4,16 +4,7 @@ export * from './channels.js';
 export * from './scripts.js';
 export * from './append-holds.js';
 export * from './cluster-admin.js';
-export {
-  isCutOff,
-  logTopicOf,
-  originOf,
-  partitionKeyOf,
-  successorIdOf,
-  topicIdOf,
-  wasDeleted,
-  spansRegions,
-} from './cluster-map.js';
+export { isCutOff, logTopicOf, originOf, partitionKeyOf, successorIdOf, topicIdOf, wasDeleted } from './cluster-map.js';
 export * from './command-log.js';
 export * from './group-relay.js';
 export * from './groups.js';

@@ -135,6 +135,10 @@ export const REGION_PATTERN = /^[a-zA-Z0-9._-]{1,64}$/;
 /** Regions that one topic can name. */
 export const TOPIC_REGIONS_MAX = 16;
 
+/** Whether the nodes are in several regions. A node that has just joined has reported no region yet, and does not count. */
+export const spansRegions = (nodes: readonly { readonly region: string }[]): boolean =>
+  new Set(nodes.map(({ region }) => region).filter((region) => region !== '')).size > 1;
+
 const areRegions = (value: unknown): value is string[] =>
   Array.isArray(value) &&
   value.length <= TOPIC_REGIONS_MAX &&

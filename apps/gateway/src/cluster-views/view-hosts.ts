@@ -1,5 +1,5 @@
 import type { ClusterDescription, PartitionDescription } from '#command-log';
-import { NO_NODE, birthOf, layoutOf, type Layout, type NodeId, type Rng, type Scheduler } from '#kernel';
+import { NO_NODE, birthOf, layoutOf, spansRegions, type Layout, type NodeId, type Rng, type Scheduler } from '#kernel';
 import { ReconnectingPeer, type Hello, type Transport } from '#net';
 import type { PartitionPlace } from '#views';
 
@@ -15,6 +15,7 @@ export interface ViewHostsOptions {
 
 /** Tracks which nodes host each partition's views. It connects to the hosts of non-local partitions at once, to others on first use. */
 export class ViewHosts {
+  hasSeveralRegions = false;
   private readonly addresses = new Map<NodeId, string>();
   private readonly peers = new Map<NodeId, ReconnectingPeer>();
   private partitions = new Map<string, readonly PartitionDescription[]>();
@@ -34,6 +35,7 @@ export class ViewHosts {
     this.layouts = new Map(topics.map((topic) => [topic.name, layoutOf(topic)]));
     this.addresses.clear();
     for (const { id, addresses } of nodes) if (addresses['view']) this.addresses.set(id, addresses['view']);
+    this.hasSeveralRegions = spansRegions(nodes);
     this.regions.clear();
     for (const { id, region } of nodes) this.regions.set(id, region);
     for (const [id, peer] of this.peers) {
@@ -57,11 +59,6 @@ export class ViewHosts {
     return [...this.partitions]
       .filter(([name]) => topic === undefined || name === topic)
       .flatMap(([name, partitions]) => partitions.map(({ partition }) => ({ topic: name, partition })));
-  }
-
-  /** Whether the nodes are in several regions. */
-  get hasSeveralRegions(): boolean {
-    return new Set(this.regions.values()).size > 1;
   }
 
   layoutOf(topic: string): Layout {

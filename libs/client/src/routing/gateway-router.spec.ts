@@ -34,6 +34,15 @@ test('a node that has no address for clients yet does not make a second region',
   expect(client['router'].hasSeveralRegions).toBe(false);
 });
 
+test('a node that has not reported its region yet makes no second region', async () => {
+  const { time, cluster, client, one } = await setUp();
+  const description = cluster.describe(one.id);
+  const nodes = description.nodes.map((each) => ({ ...each, region: each.id === one.id ? '' : 'local' }));
+  cluster.describe = (node) => ({ ...description, node, nodes });
+  await time.until(client.describe());
+  expect(client['router'].hasSeveralRegions).toBe(false);
+});
+
 test('a topic that a description omits is written if the gateway finds it', async () => {
   const { time, cluster, client } = await setUp();
   const describe = cluster.describe.bind(cluster);

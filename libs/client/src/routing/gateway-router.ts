@@ -8,6 +8,7 @@ import {
   newCountIn,
   lastAttemptMsMin,
   retryDelayMs,
+  spansRegions,
   toTidelineError,
   unknownTopic,
   type Clock,
@@ -174,9 +175,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     if (this.options.pool.isSeed(from) && region !== undefined && !isKnown) this.region = region;
     const near = nodes.filter((each) => each.region === this.region && each.addresses['native'] !== undefined);
     const first = near.length === 0 ? 0 : this.regionSeed % near.length;
-    // A node that has just joined has no address for clients yet, which does not put it into another region.
-    const isOneRegion = nodes.every((each) => each.region === this.region);
-    this.near = isOneRegion ? [] : [...near.slice(first), ...near.slice(0, first)].map(({ id }) => id);
+    this.near = spansRegions(nodes) ? [...near.slice(first), ...near.slice(0, first)].map(({ id }) => id) : [];
     this.connectElsewhere();
   }
 

@@ -1,6 +1,6 @@
 import { BatchingProducer, type AppendReceipt } from '#client/internal';
-import { asOffset, hasHashedKeys, toTidelineError, type Offset } from '#kernel';
-import { spansRegions, type ClusterAdmin, type CommandLog, type ProducerSessions, type Target } from '#command-log';
+import { asOffset, hasHashedKeys, spansRegions, toTidelineError, type Offset } from '#kernel';
+import type { ClusterAdmin, CommandLog, ProducerSessions, Target } from '#command-log';
 import type { RecordLimits } from '#wire';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { Admitted } from './admission.js';
@@ -54,7 +54,7 @@ export class GatewayProducer {
     this.producer = new BatchingProducer(
       {
         get hasSeveralRegions() {
-          return cluster !== null && spansRegions(cluster.describe());
+          return cluster !== null && spansRegions(cluster.describe().nodes);
         },
         layoutOf: (name) => {
           const topic = log.topics.find((each) => each.name === name);
