@@ -137,6 +137,14 @@ describe('balancing copies', () => {
     expect(balance(nodes, [two])[0]).toMatchObject({ in: [copyName(asNodeId(5), 3)], out: [3] });
   });
 
+  test('promotes the learner that has replaced a lost one on the same node', () => {
+    const [lost, later] = [1, 2].map((added) => copyName(asNodeId(4), added));
+    const nodes = [1, 2, 3].map((id) => node(id)).concat(node(4, { region: 'au' }));
+    const one = partition(1, [1, 2, 3], { voting: ['eu', 'au'], spread: true });
+    const place = { ...one.place, added: 2, far: { au: [lost, later] } };
+    expect(balance(nodes, [{ ...one, place }])).toMatchObject([{ in: [later] }]);
+  });
+
   test('separates two copies in one zone if another zone has a node', () => {
     const nodes = [node(1, { zone: 'a' }), node(2, { zone: 'a' }), node(3, { zone: 'b' }), node(4, { zone: 'c' })];
     const [move] = balance(nodes, [partition(1, [1, 2, 3])]);

@@ -266,9 +266,9 @@ const mayVote = ({ isLeaving, region }: BalancedNode, { voting }: BalancedPartit
 
 const zoneFor = ({ region, zone }: BalancedNode, { spread }: BalancedPartition): string => (spread ? region : zone);
 
-/** Name of the partition's learner on the node. */
+/** Name of the partition's learner on the node. If there are two, the earlier one is lost, and the node has opened the later one. */
 const learnerOn = (node: NodeId, { place, lost }: BalancedPartition): NodeId | undefined =>
-  copiesIn(place.far).find((name) => nodeOfCopy(name) === node && !lost.includes(name));
+  copiesIn(place.far).findLast((name) => nodeOfCopy(name) === node && !lost.includes(name));
 
 const movingBytesOf = ({ bytes }: BalancedPartition): number => bytes + MOVING_BYTES_MIN;
 

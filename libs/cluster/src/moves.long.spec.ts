@@ -304,6 +304,26 @@ describe('steps of a move', () => {
       expect(step({ voters: [one, two, four] }, { isLeaving })).toMatchObject({ place: { voters: [one, two, four] } });
     });
 
+    test('is cancelled if its node has opened a later copy in the place of the new one', () => {
+      const copy = { name: copyName(asNodeId(4), 2), state: 'ready' as const, logStartOffset: asOffset(1) };
+      expect(step(learning, { log: () => copy })).toEqual({ kind: 'members', from: learning, to: before });
+    });
+
+    test('is not cancelled while the log changes its voters', () => {
+      expect(step({ voters: [one, two, three, four] }, { isLeaving: (node) => node === 4 })?.kind).not.toBe('place');
+    });
+
+    test('is taken back if the log has changed its voters after the move was cancelled', () => {
+      const log = (name: NodeId) => ({ name, state: 'ready' as const, logStartOffset: asOffset(1) });
+      const late = { voters: [one, two, four], learners: [] };
+      const back = { ...late, learners: [three] };
+      const resting = { isResting: true, log };
+      expect(step({ ...late, leader: one }, resting)).toEqual({ kind: 'members', from: late, to: back });
+      expect(step({ ...back, leader: one }, resting)).toEqual({ kind: 'members', from: back, to: before });
+      // The next move replaces a recorded voter whose node is leaving.
+      expect(step({ ...late, leader: one }, { ...resting, isLeaving: (node) => node === three })).toBeNull();
+    });
+
     test('removes a learner that the place does not name', () => {
       expect(step(learning, { isResting: true })).toEqual({ kind: 'members', from: learning, to: before });
       expect(step(before, { isResting: true })).toBeNull();

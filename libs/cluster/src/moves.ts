@@ -38,6 +38,8 @@ export type MoveStep =
   /** The new place is recorded. */
   | { readonly kind: 'place'; readonly place: Place };
 
+const NO_MOVE: NonNullable<Place['move']> = { in: [], out: [] };
+
 /**
  * The next step of a move, or null if it has to wait. Each step follows from the metadata and the beats and is idempotent, so a new leader
  * of group 0 continues where the previous one stopped. Pure.
@@ -51,41 +53,45 @@ export type MoveStep =
  *
  * Before step 5, the move is abandoned if a new copy is lost or its node is to have no copies; after step 5 it is always finished. Copies
  * outside the topic's home region are learners and never move: each is added or removed as the place says.
+ *
+ * The request of step 5 may still take effect after its move was abandoned. The log's voters then differ from the recorded ones, and the
+ * same steps bring the recorded ones back. Their copies are all there, since only the record decides which are deleted.
  */
 export const decideMove = (partition: MovingPartition): MoveStep | null => {
   const { place, leading, isLeaving } = partition;
-  const { move } = place;
-  if (leading === null) return null;
+  // A leader from before a revival has lost its region, and its members no longer count.
+  if (leading === null || leading.term < (place.revived?.term ?? 0)) return null;
+  const { voters, learners } = leading;
+  const from = { voters, learners };
+  const move = place.move ?? NO_MOVE;
   const isOpen = (name: NodeId): boolean => partition.log(nodeOfCopy(name))?.name === name;
-  const later = copiesIn(move?.far ?? place.far);
-  if (move === null) {
-    const { voters } = leading;
-    const from = { voters, learners: leading.learners };
+  const isGivenUp = (name: NodeId): boolean => {
+    const copy = partition.log(nodeOfCopy(name));
+    // A node opens a later copy only in the place of a lost one.
+    const isLost = copy !== undefined && (copy.name > name || (copy.name === name && copy.state === 'lost'));
+    return isLeaving(nodeOfCopy(name)) || isLost;
+  };
+  const later = copiesIn(move.far ?? place.far);
+  const wanted = [...place.voters.filter((name) => !move.out.includes(name)), ...move.in];
+  const coming = wanted.filter((name) => !voters.includes(name));
+  if (place.move === null && (sameMembers(voters, wanted) || coming.some(isGivenUp))) {
     // A request of an earlier leader of group 0 may have come late.
     const kept = keptCopies(place);
-    const learners = leading.learners.filter((name) => kept.includes(name));
-    learners.push(...later.filter((name) => isOpen(name) && ![...learners, ...voters].includes(name)));
-    return sameMembers(learners, leading.learners) ? null : { kind: 'members', from, to: { voters, learners } };
+    const staying = learners.filter((name) => kept.includes(name));
+    staying.push(...later.filter((name) => isOpen(name) && ![...staying, ...voters].includes(name)));
+    return sameMembers(staying, learners) ? null : { kind: 'members', from, to: { voters, learners: staying } };
   }
-  const wanted = [...place.voters.filter((name) => !move.out.includes(name)), ...move.in];
-  const { voters, learners } = leading;
   if (sameMembers(voters, wanted)) {
     return { kind: 'place', place: { ...place, voters: wanted, far: move.far ?? place.far, move: null } };
   }
-  const from = { voters, learners };
-  const isGivenUp = (name: NodeId): boolean => {
-    const copy = partition.log(nodeOfCopy(name));
-    return isLeaving(nodeOfCopy(name)) || (copy?.name === name && copy.state === 'lost');
-  };
-  if (move.in.some(isGivenUp)) {
+  if (coming.some(isGivenUp)) {
     const rest = learners.filter((name) => !move.in.includes(name) || copiesIn(place.far).includes(name));
     if (rest.length < learners.length) return { kind: 'members', from, to: { voters, learners: rest } };
     return { kind: 'place', place: { ...place, move: null } };
   }
-  const opened = move.in.filter(isOpen);
-  const missing = opened.filter((name) => !learners.includes(name) && !voters.includes(name));
+  const missing = coming.filter((name) => isOpen(name) && !learners.includes(name));
   if (missing.length > 0) return { kind: 'members', from, to: { voters, learners: [...learners, ...missing] } };
-  if (opened.length < move.in.length || !move.in.every((name) => isReady(partition, nodeOfCopy(name)))) return null;
+  if (!coming.every((name) => isOpen(name) && isReady(partition, nodeOfCopy(name)))) return null;
   if (partition.holdsLastView) return null;
   if (move.out.some((name) => nodeOfCopy(name) === leading.leader)) {
     // A copy on a node that is away cannot take over, even though it does not count as lost yet.
