@@ -107,6 +107,24 @@ describe('an archive whose database has lost entries', () => {
     expect([disks.one.archive.entries.length, problemsOf(one)]).toEqual([2, []]);
   });
 
+  test("is not overlooked by a start from another host's snapshot while the notes cannot be read", async () => {
+    const { time, disks, hosts, host, trim } = await withArchives(['one', 'two'], { isShared: true });
+    await hosts[0].crash();
+    await trim(2);
+    const { fileSystem, archive } = disks.one;
+    await archive.remove(archiveNameOf(snapshotSourcesIn(fileSystem, '/snapshots')[0]));
+    const healthy = fileSystem.openSync.bind(fileSystem);
+    fileSystem.openSync = (path, options) => {
+      if (path.endsWith('.json')) throw Object.assign(new Error('EIO'), { code: 'EIO' });
+      return healthy(path, options);
+    };
+    const one = await host('one');
+    expect(problemsOf(one)).toEqual([expect.stringMatching(/^view-unbuildable: .*\.json: .*EIO.*Nothing is lost/)]);
+    fileSystem.openSync = healthy;
+    await time.advance(10_000);
+    expect(problemsOf(one)).toEqual([GAP]);
+  });
+
   test('is reported although the newest note is gone', async () => {
     const { disks, time, hosts, host } = await withArchives(['one']);
     await hosts[0].crash();

@@ -3,7 +3,6 @@ import type { Catalog } from '#catalog';
 import { TidelineError, asLogTime, toTidelineError, type Clock, type Offset, type Scheduler } from '#kernel';
 import type { SnapshotSummary } from '#maps';
 import {
-  NO_ARCHIVE,
   WRONG_SUFFIX,
   checkSnapshot,
   isDamage,
@@ -38,7 +37,7 @@ export interface ReadFailure {
 export interface SnapshotEntry extends SnapshotSource, SnapshotFile, SnapshotSummary, SnapshotNote {
   readonly host: string;
   readonly failure: ReadFailure | null;
-  /** Why the note cannot be read now. Null if it was read, is missing or is damaged. */
+  /** Null if the note was read. Otherwise it is the error, if any, for which one of the folder's notes cannot be read now. */
   readonly noteError: TidelineError | null;
   /** True if the snapshot is not wrong and has no failure. Only such a snapshot lets the log be trimmed, or replaces an older one. */
   readonly verified: boolean;
@@ -143,6 +142,8 @@ export class SnapshotList<Options extends SnapshotListOptions = SnapshotListOpti
     const files = snapshotFilesIn(fileSystem, this.folder(source));
     const notes = files.map((file) => this.noteOf(file));
     const recorded = notes.flatMap(({ note }) => note?.archivedUntil ?? []);
+    const [archiveGap = null] = notes.flatMap(({ note }) => note?.archiveGap ?? []);
+    const [noteError = null] = notes.flatMap(({ error }) => error ?? []);
     return files.map((file, index) => {
       let failure = this.failures.get(file.path) ?? null;
       let summary: Omit<SnapshotSummary, 'offset'> = NO_SUMMARY;
@@ -153,7 +154,7 @@ export class SnapshotList<Options extends SnapshotListOptions = SnapshotListOpti
       }
       // Without a note, the host asks the others whether its archive lacks entries. Any note tells what the database must have.
       const note = notes[index].note ?? {
-        ...NO_ARCHIVE,
+        archiveGap,
         archivedUntil: recorded.length === 0 ? null : asLogTime(Math.max(...recorded)),
         archiveIncomplete: true,
         createdAt: Math.min(summary.logTime, clock.wallMs()),
@@ -169,7 +170,7 @@ export class SnapshotList<Options extends SnapshotListOptions = SnapshotListOpti
         ...file,
         isWrong,
         failure,
-        noteError: notes[index].error,
+        noteError: notes[index].note === null ? noteError : null,
         verified: !isWrong && failure === null,
       };
     });

@@ -80,6 +80,11 @@ export interface StartRequest {
 interface Candidate extends ChosenSnapshot {
   readonly name: string;
   readonly own: SnapshotEntry | null;
+  /**
+   * Set while a view with an archive cannot begin here, because a note of this host cannot be read. Without the note the host would not
+   * notice a loss in its archive, and its next snapshot would wipe out the evidence.
+   */
+  readonly unreadNote?: TidelineError | null;
   open(): SnapshotBytes;
 }
 
@@ -223,10 +228,11 @@ export class StartSources {
     const snapshot = await this.snapshot(wanted, request, candidates);
     if (snapshot !== null) return version?.insteadOf?.(snapshot, this, request) ?? snapshot;
     const failed = candidates.flatMap((candidate) => {
+      if (candidate.unreadNote) return { ...candidate, reason: candidate.unreadNote.message, isLasting: false };
       const failure = candidate.own && this.options.store!.failureAt(candidate.own);
       return failure ? [{ ...candidate, ...failure }] : [];
     });
-    const unread = failed.find(({ isLasting: isDamage }) => !isDamage);
+    const unread = failed.find(({ own, isLasting: isDamage }) => own !== null && !isDamage);
     if (unread !== undefined) return this.insteadOfUnread(unread, candidates, wanted, request);
     const start = await (version?.find(this, wanted, request) ?? this.whole(wanted, request));
     if (start !== null) return start;
@@ -294,7 +300,7 @@ export class StartSources {
     const usesOf = ({ own, offset }: Candidate): number => (own && wanted.usesOf?.(offset, newestOffset)) ?? 0;
     fitting.sort((a, b) => (wanted.notAfter === undefined ? usesOf(b) - usesOf(a) : a.offset - b.offset));
     for (const candidate of fitting) {
-      if (!(await this.logHas(candidate.offset + 1))) continue;
+      if (candidate.unreadNote || !(await this.logHas(candidate.offset + 1))) continue;
       const view = await this.options.loads.take(() => this.read(candidate, request));
       if (view === null || (wanted.isConverted && !view.compacted.isConverted)) continue;
       // If the log was lost or replaced, older snapshots do not belong to it either.
@@ -345,7 +351,7 @@ export class StartSources {
 
   /** Returns the snapshots that may be usable, cheapest first. */
   private async candidates(): Promise<Candidate[]> {
-    const { store, peers, source, external, clock } = this.options;
+    const { store, peers, source, external, clock, mapOptions } = this.options;
     if (store === null) return [];
     // A map view can be loaded again, but a projection's snapshot may be all that is left of its events.
     const notBefore = this.version === null ? clock.wallMs() - (external?.snapshotAgeMsMax ?? Infinity) : -Infinity;
@@ -354,6 +360,7 @@ export class StartSources {
     const others = external === null ? peers : null;
     await others?.tried(PEERS_WAIT_MS);
     const theirs = (await others?.snapshots(source)) ?? [];
+    const [unreadNote = null] = mapOptions.archive ? own.flatMap(({ noteError }) => noteError ?? []) : [];
     return fastestFirst([
       ...own.map((entry): Candidate => ({
         name: `snapshot at offset ${entry.offset} on this host`,
@@ -361,9 +368,10 @@ export class StartSources {
         host: null,
         bytes: entry.bytes,
         own: entry,
+        unreadNote: entry.noteError && unreadNote,
         open: () => store.open(entry),
       })),
-      ...theirs.map(candidateOf),
+      ...theirs.map((snapshot) => ({ ...candidateOf(snapshot), unreadNote })),
     ]);
   }
 
@@ -375,8 +383,6 @@ export class StartSources {
     request.reading(candidate.name, candidate.offset);
     let from: SnapshotBytes | null = null;
     try {
-      // Without its note, the host would not notice a loss in the archive, and its next snapshot would wipe out the evidence.
-      if (mapOptions.archive && candidate.own?.noteError) throw candidate.own.noteError;
       from = candidate.open();
       const view = await this.viewOf(await loadSnapshot(from, mapOptions, request));
       if (view.offset !== candidate.offset) throw new TidelineError('storage-damaged', 'it is of another offset');
