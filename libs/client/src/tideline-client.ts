@@ -653,7 +653,10 @@ export class TidelineClient {
     return watchView({ router: this.router, rng: this.rng }, view, options);
   }
 
-  /** Resolves with the offset after the newest committed record of a partition. */
+  /**
+   * Resolves with an offset beyond all committed records of a partition. The offset before it need not be that of a record, because the log
+   * uses offsets for its own entries too. So a reader that waits for a record at `endOffset - 1` may wait for ever.
+   */
   async endOffset(topic: string, partition = 0): Promise<number> {
     refuseInLive('read the log');
     const target = { topic, partition };

@@ -219,7 +219,8 @@ describe("a consumed record's transaction", () => {
     (await callRest(node, 'GET', `/groups/${group}`)).body.partitions[0].committedOffset;
   const consumeAll = async (name: string, handler: RecordHandler): Promise<void> => {
     const stop = new AbortController();
-    const last = (await client.endOffset(name, 0)) - 1;
+    // The end offset would not do, since an idle log gets a time record after a second.
+    const last = (await client.fetch(name, { from: 1 })).records.at(-1)!.offset;
     await client.consume(
       name,
       { group: name, signal: stop.signal, retries: 1, backoffMs: 1, logger },
