@@ -127,6 +127,10 @@ export class Machine {
     return this.inheritedAddress ?? `node-${this.id}.${this.moves}`;
   }
 
+  get wallMs(): number {
+    return Math.floor(EPOCH_MS + this.world.queue.now * this.rate + this.wallOffsetMs);
+  }
+
   /** Sets the wall clock as after a suspension, which a running node counts at once. */
   skipClockTo(wallMs: number): void {
     this.suspendedMs += Math.max(0, wallMs - (this.replicaNode?.wallClocks.wallMs() ?? wallMs));
@@ -276,7 +280,7 @@ export class Machine {
     const life = ++this.life;
     const isAlive = (): boolean => this.life === life;
     const clock: Clock = {
-      wallMs: () => Math.floor(EPOCH_MS + queue.now * this.rate + this.wallOffsetMs),
+      wallMs: () => this.wallMs,
       monotonicMs: () => queue.now * this.rate,
       suspendedMs: () => this.suspendedMs,
     };

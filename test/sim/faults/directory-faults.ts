@@ -69,6 +69,8 @@ export class DirectoryFaults extends Faults {
     if (swarm.voters < 3 || swarm.voters < swarm.nodes || swarm.everyMs.membership > 0) return false;
     if (victim.hasLostFirstDisk || victim.unusable !== null || world.queue.now < SETTLED_MS) return false;
     if (machines.some((machine) => machine !== victim && !machine.knows(victim))) return false;
+    // A topic that is created later may get its only voter on the victim, and the streams cannot do without any of theirs.
+    if ((world.streams ?? world.chain)?.operator.hasAllTopics === false) return false;
     return !world.topicFolders.isNeeded(victim.id);
   }
 

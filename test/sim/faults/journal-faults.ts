@@ -2,6 +2,7 @@ import { randomBelow, randomChance } from '#kernel';
 import { Faults } from './faults.js';
 
 const PAGE_BYTES = 4096;
+const ZERO_SECTOR = Buffer.alloc(512);
 
 /** A node's journal is switched off and on, is damaged or goes missing. */
 export class JournalFaults extends Faults {
@@ -47,6 +48,9 @@ export class JournalFaults extends Faults {
     const kind = pages === 0 ? 'flip' : this.any(['flip', 'stale', 'misdirected']);
     if (kind === 'flip') {
       const position = randomChance(rng, 0.5) ? lastHeader - 1 : randomBelow(rng, lastHeader);
+      // If the records of the last write have a sector of zeros, nothing tells its damage from a torn write.
+      const lastWrite = bytes.lastIndexOf('TLJN', lastHeader - 1);
+      if (position >= lastWrite && bytes.subarray(lastWrite, lastHeader).includes(ZERO_SECTOR)) return;
       this.note(`a bit flips at ${position} of ${path} on node ${victim.id}`);
       return disk.flipBit(path, position, randomBelow(rng, 8));
     }

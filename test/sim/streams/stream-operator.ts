@@ -56,6 +56,10 @@ export class StreamOperator {
     return this.versions.at(-1) ?? 0;
   }
 
+  get hasAllTopics(): boolean {
+    return [...this.counts.keys()].every((name) => topicOf(this.world, name) !== undefined);
+  }
+
   /** Whether all nodes run the last release, and all topics have their partitions. */
   get isAtRest(): boolean {
     const isSplit = ([name, count]: [string, number]): boolean => {
