@@ -273,7 +273,7 @@ test('a record at its limit is written without a trace', async () => {
   const name = await newTopic('full');
   const { offset } = await client.set(name, 'k', Buffer.alloc(client.cluster.recordBytesMax! - 1));
   await client.append(name, { value: '', headers: { long: 'x'.repeat(16_360) } }, { idempotencyKey: 'long' });
-  const last = await client.fetch(name, { from: (await client.endOffset(name)) - 1 });
+  const last = await client.fetch(name, { from: offset + 1 });
   const [first] = (await client.fetch(name, { from: offset })).records;
   expect([first, ...last.records].map(({ headers }) => headers.length)).toEqual([0, 1]);
 });
