@@ -15,7 +15,7 @@ import { systemScheduler } from '#kernel';
 import type { OffsetRange } from '#wire';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
-import { call } from './rest-calls.js';
+import { ask, call } from './rest-calls.js';
 import { FOLDER, onSeededNodes, type SeededCluster } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
 import { trim } from './trim.js';
@@ -254,5 +254,49 @@ test(
     await restart(() => flipBits(node));
     expect(await backUp()).toMatchObject({ losses: [] });
     expect(await restored(3, null)).toEqual({ losses: [], log: KEYS, sales: KEYS, counts: KEYS });
+  }),
+);
+
+test(
+  "a region's far replica brings back the snapshots that home has lost, and without it every node says what is lost",
+  onSeededNodes(async (cluster) => {
+    const home = await cluster.start({ args: [...SNAPSHOTS, '--region=eu'], views: VIEWS });
+    const far = cluster.launch('far', 3, [cluster.join(0), ...SNAPSHOTS, '--region=au'], VIEWS);
+    await cluster.ready();
+    await call(home[0], '/v1/topics', { body: { name: 'other' } });
+    await call(home[0], '/v1/views/sales/entries/first', { method: 'PUT', body: 1 });
+    await trim(home[0], 'sales', 'sold');
+    const userWith = (name: string, allow: string[], token?: string) =>
+      call<{ token: string }>(home[0], '/v1/users', { body: { name, allow, token: true }, ...(token && { token }) });
+    const root = await userWith('root', ['admin']);
+    const tenant = await userWith('tenant', ['read other', 'write other'], root.token);
+    const read = (node: SeededNode) => ask(node, '/v1/views/sales/entries/first?consistency=stale', root);
+    const restartWithoutSnapshots = async (nodes: readonly SeededNode[]): Promise<void> => {
+      await pause(10_000);
+      await Promise.all(nodes.map((node) => node.stop()));
+      for (const node of nodes) {
+        for (const path of node.disk.files())
+          if (/\/snapshots\/.*\/(sales|counts@1)-0\//.test(path)) node.disk.lose(path);
+        node.start();
+      }
+      await cluster.ready();
+    };
+
+    await restartWithoutSnapshots(home);
+    await untilTrue('no problem', async () => (await call<Cluster>(far, '/v1/cluster', root)).problems.length === 0);
+    await far.stop();
+    for (const node of home) expect((await read(node)).text).toBe('1');
+    far.start();
+    await cluster.ready();
+
+    await restartWithoutSnapshots([...home, far]);
+    for (const node of [home[0], far]) {
+      const isNamed = async () => (await ask(node, '/v1/cluster', root)).text.includes('view-unbuildable');
+      await untilTrue('the status to name the view', isNamed);
+      expect((await read(node)).text).toContain('view sales, partition 0 cannot be built');
+      await call(node, '/v1/views/other/entries/k', { ...tenant, method: 'PUT', body: 2 });
+      expect((await ask(node, '/v1/views/other/entries/k', tenant)).text).toBe('2');
+      expect((await ask(node, '/v1/cluster', tenant)).text).not.toMatch(/sales|counts/);
+    }
   }),
 );
