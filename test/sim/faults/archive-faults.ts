@@ -63,13 +63,15 @@ export class ArchiveFaults extends Faults {
   }
 }
 
-/** Whether all notes of the machine claim more than its database has now. No host can notice the loss of what it has never recorded. */
+/** Whether the machine's process and all its notes claim more than its database has now. No host can notice the loss of what it has never recorded. */
 const canNotice = ({ disk, snapshotFiles, database, views }: Machine, lost: readonly ArchivedEntry[]): boolean =>
   [...new Map(lost.map((entry) => [entry.partition, entry.view]))].every(([partition, name]) => {
     const source: SnapshotSource = { topicId: dirname(name), view: THINGS, partition };
     const notes = snapshotFiles.snapshotsIn(snapshotFolderOf(SNAPSHOTS, source)).map(notePathOf);
     if (notes.length === 0) return views !== null && views.hosted.find(THINGS)?.starts.has(partition) === false;
     const filledUntil = database!.rows.filledUntil(archiveNameOf(source), partition);
+    const start = views?.hosted.find(THINGS)?.starts.get(partition);
+    if (start?.served && (start.copy!['record'].recorded ?? 0) <= filledUntil) return false;
     const claimOf = (path: string): number =>
       (JSON.parse(disk.contents(path).toString().split('\n')[0]) as SnapshotNote).archivedUntil ?? 0;
     const intact = notes.filter((path) => snapshotFiles.isIntact(path) && disk.contents(path).length > 0);

@@ -16,7 +16,7 @@ import type { Position } from '#maps';
 import { archiveNameOf, type ArchiveGap, type ArchiveState, type SnapshotSource } from '#snapshots';
 import { archiveServiceV1, type ArchivedEntriesPage, type ArchivedEntriesRequest, type EntryToArchive } from '#wire';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
-import type { Subject } from 'rxjs';
+import { Subject } from 'rxjs';
 import type { HostEvent } from '../host-events.js';
 import { ArchiveRecord } from './archive-record.js';
 
@@ -65,6 +65,8 @@ export class ArchiveCopy {
   /** The monotonic time at which a copy last ended without a complete source. */
   private mergedAtMs = -Infinity;
   private readonly record: ArchiveRecord;
+  /** Emits when a copy has ended, whose entries the next record of the progress then protects. */
+  readonly finished = new Subject<void>();
   /** Entries that came from other hosts, since this host started. */
   copied = 0;
   /** The error of the last attempt, which is retried; null while copying makes progress. */
@@ -259,6 +261,7 @@ export class ArchiveCopy {
       ? 'the archive is complete'
       : 'no host has a complete archive, and this one has now what there is';
     this.report(`${what}; ${this.copied} entries were copied`);
+    this.finished.next();
   }
 
   private report(text: string): void {

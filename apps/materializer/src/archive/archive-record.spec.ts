@@ -125,6 +125,33 @@ describe('an archive whose database has lost entries', () => {
     expect(problemsOf(one)).toEqual([GAP]);
   });
 
+  test('is noticed right after a start from the whole log', async () => {
+    const { time, disks, hosts, host } = await withArchives(['one']);
+    await hosts[0].crash();
+    const { fileSystem, archive } = disks.one;
+    const [source] = snapshotSourcesIn(fileSystem, '/snapshots');
+    for (const { path } of snapshotFilesIn(fileSystem, snapshotFolderOf('/snapshots', source))) {
+      const file = fileSystem.openSync(path, {});
+      file.truncateSync(0);
+      file.closeSync();
+    }
+    const one = await host('one');
+    expect(problemsOf(one)).toEqual([]);
+    await archive.remove(archiveNameOf(source));
+    await time.advance(10_000);
+    expect(problemsOf(one)).toEqual([GAP]);
+  });
+
+  test('is noticed again, if it loses the entries that it has just got back', async () => {
+    const { time, hosts, restore, archived } = await withArchives(['one', 'two']);
+    for (let losses = 0; losses < 2; losses++) {
+      restore();
+      while ((await archived('one')).length < 2 && time.monotonicMs() < 300_000) await time.advance(1000);
+      await time.advance(6000);
+    }
+    expect([(await archived('one')).length, problemsOf(hosts[0])]).toEqual([2, []]);
+  });
+
   test('is reported although the newest note is gone', async () => {
     const { disks, time, hosts, host } = await withArchives(['one']);
     await hosts[0].crash();

@@ -45,7 +45,7 @@ export class ArchiveRecord {
     else this.lastGap ??= archiveGap;
   }
 
-  /** Returns how far the database is filled, and whether that is less than it was. `logTime` is the view's. Rejects if the database fails. */
+  /** Returns how far the database is filled, and whether it has lost entries from before `logTime`, which is the view's. Rejects if the database fails. */
   async compare(logTime: LogTime): Promise<{ readonly filledUntil: LogTime; readonly hasLost: boolean }> {
     const { archive, source, clock } = this.options;
     // A time that is recorded during the query must not be expected of its answer.
@@ -54,10 +54,10 @@ export class ArchiveRecord {
     const filledUntil = asLogTime(Math.max(0, ...progress.map(({ archivedUntil }) => archivedUntil)));
     this.rows = progress;
     for (const { gap } of progress) if (gap && gap.until > (this.lastGap?.until ?? -1)) this.lastGap = gap;
-    const hasLost = filledUntil < expected;
-    if (hasLost) this.recorded = filledUntil;
-    // A view that is behind the database will archive the lost entries again.
-    if (hasLost && filledUntil <= logTime) {
+    if (filledUntil < expected) this.recorded = filledUntil;
+    // A view that is behind the database, or has applied nothing yet, will archive the lost entries again.
+    const hasLost = filledUntil < expected && filledUntil <= logTime && logTime > 0;
+    if (hasLost) {
       const from = asLogTime(Math.min(filledUntil, this.gap?.from ?? Infinity));
       this.suspected = { from, until: logTime, foundAt: clock.wallMs() };
     }

@@ -53,7 +53,7 @@ export interface Start {
   readonly view: MapView;
   /** The source's name in logs and in GET /v1/views. */
   readonly name: string;
-  /** The state of this host's archive at that offset, for a start from a snapshot. */
+  /** The state of this host's archive at that offset, as far as its snapshots' notes tell. */
   readonly archive?: ArchiveState;
   /** True for a view that was made at a fence, and so is in no snapshot yet. */
   readonly isShare?: true;
@@ -233,9 +233,12 @@ export class StartSources {
       return failure ? [{ ...candidate, ...failure }] : [];
     });
     const unread = failed.find(({ own, isLasting: isDamage }) => own !== null && !isDamage);
-    if (unread !== undefined) return this.insteadOfUnread(unread, candidates, wanted, request);
-    const start = await (version?.find(this, wanted, request) ?? this.whole(wanted, request));
-    if (start !== null) return start;
+    const start = await (unread === undefined
+      ? (version?.find(this, wanted, request) ?? this.whole(wanted, request))
+      : this.insteadOfUnread(unread, candidates, wanted, request));
+    // The view archives its entries again, but the database may be replaced before the host has recorded that.
+    if (start !== null)
+      return { archive: { ...NO_ARCHIVE, archivedUntil: archiveBeside(candidates).archivedUntil }, ...start };
     throw this.cannotBeBuilt(
       candidates,
       failed.map(({ name, reason }) => `the ${name} cannot be used, since ${reason}`),
