@@ -41,7 +41,7 @@ export class HostBackups implements ViewBackups {
       else if (view.definition === null || start.served !== null || !start.health?.problem)
         throw new TidelineError('not-ready', `view ${view.name}, partition ${partition} has no snapshot yet`);
       else await this.assertNoStates(start, start.health.problem);
-      for (const source of this.held.dormant(view)) {
+      for (const source of this.held.dormant(view, 'on disk')) {
         if (source.partition !== partition) continue;
         const kept = await this.oldest(source, from);
         if (kept !== undefined) offer(kept, hasWholeArchive(kept));

@@ -508,7 +508,7 @@ export class ViewHost implements VersionHost, ViewCopies {
       if (partitions === undefined) return [];
       const store = snapshots?.store ?? null;
       const isStuck = [...view.starts.values()].some(({ lacksSource }) => lacksSource);
-      const dormant = isStuck ? dormantReportsOf(this.held.dormant(view), partitions, store!) : [];
+      const dormant = isStuck ? dormantReportsOf(this.held.dormant(view, 'known'), partitions, store!) : [];
       return [viewReportOf(view, partitions, store), ...dormant];
     });
   }

@@ -5,6 +5,17 @@ import { SNAPSHOTS, SNAPSHOTS_KEPT } from '../checkers/snapshot-files.js';
 import { PASSING_ERRORS, passingErrorOf } from '../passing-errors.js';
 import { Faults } from './faults.js';
 
+/** With `anything`, every call fails, as it does in a folder that belongs to another user. */
+const UNREADABLE = [
+  'snapshots',
+  'present snapshots',
+  'newest snapshots',
+  'notes',
+  'folders',
+  'files',
+  'anything',
+] as const;
+
 /** Snapshots and their notes are damaged for good, or cannot be read for a while. */
 export class SnapshotFaults extends Faults {
   /** Damages as much as the cluster can survive: in each folder of the victim, all snapshots if other hosts have theirs, or else one of two. */
@@ -56,7 +67,7 @@ export class SnapshotFaults extends Faults {
   snapshotReads(): void {
     const { world, rng } = this;
     const code = this.any(PASSING_ERRORS);
-    const what = this.any(['snapshots', 'present snapshots', 'newest snapshots', 'notes', 'folders', 'files'] as const);
+    const what = this.any(UNREADABLE);
     // A file may fail when it is opened, or only when it is read.
     const fileCall = this.any(['open', 'read'] as const);
     const ms = this.between(500, 8000);
@@ -72,10 +83,13 @@ export class SnapshotFaults extends Faults {
         notes: (path: string) => path.endsWith('.json'),
         folders: () => true,
         files: () => true,
+        anything: () => true,
       }[what];
       const failingCall = what === 'folders' ? 'list' : fileCall;
       const readErrorOf: typeof disk.readErrorOf = (path, call) =>
-        call === failingCall && path.startsWith(SNAPSHOTS) && fails(path) ? passingErrorOf(code, path) : null;
+        (call === failingCall || what === 'anything') && path.startsWith(SNAPSHOTS) && fails(path)
+          ? passingErrorOf(code, path)
+          : null;
       this.note(`node ${machine.id} cannot ${failingCall} ${what} for ${ms.toFixed(0)} ms: ${code}`);
       disk.readErrorOf = readErrorOf;
       this.later(ms, () => {

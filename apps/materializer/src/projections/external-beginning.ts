@@ -22,8 +22,8 @@ export class ExternalBeginning extends VersionBeginning {
   /** A start is tried again and again while it is refused, so these two findings are kept. */
   private gapFrom = 0;
   private readonly firstOffsets = new Map<string, number>();
-  /** The version's partitions that had snapshots before this one was opened. */
-  private readonly stored = this.options.held.storedPartitions(this.options.view);
+  /** The version's partitions that had snapshots before this one was opened, or at the first listing that succeeded. */
+  private stored = this.options.held.storedPartitions(this.options.view);
 
   async insteadOf(own: Start, history: PartitionHistory, request: StartRequest): Promise<Start> {
     const isComplete = ({ view }: Start): boolean => flawsOf(view).every((flaw) => flaw === 'moved-keys');
@@ -65,7 +65,9 @@ export class ExternalBeginning extends VersionBeginning {
 
   /** Whether the version has run on this node while this partition was empty, or did not exist. */
   private async hasBegunElsewhere(): Promise<boolean> {
-    const { held, mapOptions } = this.options;
+    const { held, mapOptions, view } = this.options;
+    if (this.stored instanceof Error) this.stored = held.storedPartitions(view);
+    if (this.stored instanceof Error) throw this.stored;
     for (const source of this.definition.isDraft ? [] : this.stored) {
       const state = await held.newestState(source, mapOptions);
       if (state !== null) return isSince050(state);

@@ -1,4 +1,4 @@
-import { TidelineError, viewNameOf, NO_OFFSET, asOffset } from '#kernel';
+import { TidelineError, viewNameOf, NO_OFFSET, asOffset, toTidelineError } from '#kernel';
 import type { MapViewOptions, ViewState } from '#maps';
 import { isDamage, type SnapshotSource } from '#snapshots';
 import { versionServiceV1, type HeldVersion, type ViewPart } from '#wire';
@@ -39,17 +39,22 @@ export class HeldVersions {
 
   /**
    * Returns the snapshot folders of the view's versions that this host does not run. While the registered version is rejected, they may be
-   * the only copy of the view's states.
+   * the only copy of the view's states. @throws Node's error, unless it takes the folders that are `known` from earlier listings
    */
-  dormant({ topicId, name, definition }: HostedView): SnapshotSource[] {
+  dormant({ topicId, name, definition }: HostedView, among: 'on disk' | 'known'): SnapshotSource[] {
     const { views, store } = this.options;
-    const sources = definition === null ? [] : (store?.sources(topicId) ?? []);
+    if (definition === null || store === null) return [];
+    const sources = among === 'known' ? store.knownSources(topicId) : store.sources(topicId);
     return sources.filter(({ view }) => viewNameOf(view) === viewNameOf(name) && !views.has(view));
   }
 
-  /** Returns the partitions of a version for which this host has a folder of snapshots. */
-  storedPartitions({ topicId, name }: HostedView): SnapshotSource[] {
-    return this.options.store?.sources(topicId).filter(({ view }) => view === name) ?? [];
+  /** Returns the partitions of a version for which this host has a folder of snapshots, or the error if the disk does not tell. */
+  storedPartitions({ topicId, name }: HostedView): SnapshotSource[] | TidelineError {
+    try {
+      return this.options.store?.sources(topicId).filter(({ view }) => view === name) ?? [];
+    } catch (error) {
+      return toTidelineError(error);
+    }
   }
 
   /** Returns the state in this host's newest snapshot; null if it has none, or that one is damaged. Rejects at an error that may pass. */

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { LEVEL_OF, TidelineError, asOffset } from '#kernel';
 import {
   Apply,
@@ -227,10 +227,15 @@ describe('a new version on a trimmed topic', () => {
       details: { lasting: true },
     });
     expect(views.hosted.problems.map(({ code }) => code)).toEqual(['view-rejected']);
+    // The node reports its copies every second, which must not depend on the disk.
+    const listing = jest.spyOn(world.disks.one.fileSystem, 'readdirSync').mockImplementation(() => {
+      throw Object.assign(new Error('EIO'), { code: 'EIO' });
+    });
     expect(views.viewCopies().slice(1)).toMatchObject([
       { name: 'totals@2', copies: [{ state: 'building', offset: 0 }] },
       { name: 'totals@1', copies: [{ state: 'halted' }] },
     ]);
+    listing.mockRestore();
     expect(views.hosted.lagRecords).toBe(0);
     await world.restart('one', totals(1));
     expect(await world.read('one')).toBe(7);

@@ -43,7 +43,15 @@ export interface SnapshotEntry extends SnapshotSource, SnapshotFile, SnapshotSum
   readonly verified: boolean;
 }
 
-type KnownSnapshot = Pick<SnapshotEntry, 'offset' | 'createdAt'>;
+type KnownSnapshot = SnapshotSource & Pick<SnapshotEntry, 'offset' | 'createdAt'>;
+
+const knownOf = ({ topicId, view, partition, offset, createdAt }: SnapshotEntry): KnownSnapshot => ({
+  topicId,
+  view,
+  partition,
+  offset,
+  createdAt,
+});
 
 export interface SnapshotListOptions {
   readonly fileSystem: FileSystem;
@@ -93,10 +101,19 @@ export class SnapshotList<Options extends SnapshotListOptions = SnapshotListOpti
     return this.known.get(this.folder(source))?.map(({ offset }) => offset) ?? [];
   }
 
-  /** Like `offsets`, but returns null for a partition whose folder has not been listed. */
+  /** Like `offsets`, but returns null for a partition whose folder has not been listed, or cannot be looked up. */
   knownOffsets(source: SnapshotSource): readonly Offset[] | null {
     const folder = this.folder(source);
-    return this.known.has(folder) || !this.options.fileSystem.existsSync(folder) ? this.offsets(source) : null;
+    try {
+      return this.known.has(folder) || !this.options.fileSystem.existsSync(folder) ? this.offsets(source) : null;
+    } catch {
+      return null;
+    }
+  }
+
+  /** Returns the partitions of a topic that have `offsets`. Unlike `sources`, it does not read the disk. */
+  knownSources(topicId: string): SnapshotSource[] {
+    return [...this.known.values()].flatMap((snapshots) => (snapshots.at(0)?.topicId === topicId ? snapshots[0] : []));
   }
 
   /** Returns the newest of those snapshots, or null if there is none. */
@@ -187,7 +204,7 @@ export class SnapshotList<Options extends SnapshotListOptions = SnapshotListOpti
 
   protected remember(source: SnapshotSource, entries: readonly SnapshotEntry[]): void {
     const folder = this.folder(source);
-    const good = entries.filter(({ verified }) => verified).map(({ offset, createdAt }) => ({ offset, createdAt }));
+    const good = entries.filter(({ verified }) => verified).map(knownOf);
     if (entries.length > 0 || this.options.fileSystem.existsSync(folder)) this.known.set(folder, good);
     else this.known.delete(folder);
   }
@@ -232,12 +249,11 @@ export class SnapshotList<Options extends SnapshotListOptions = SnapshotListOpti
   noteRead(entry: SnapshotEntry): void {
     this.failures.delete(entry.path);
     const folder = dirname(entry.path);
-    const { offset, createdAt } = entry;
-    const others = (this.known.get(folder) ?? []).filter((each) => each.offset !== offset);
+    const others = (this.known.get(folder) ?? []).filter((each) => each.offset !== entry.offset);
     if (!entry.verified)
       this.known.set(
         folder,
-        [...others, { offset, createdAt }].toSorted((a, b) => b.offset - a.offset),
+        [...others, knownOf(entry)].toSorted((a, b) => b.offset - a.offset),
       );
   }
 

@@ -78,8 +78,8 @@ export class SimulatedDisk implements FileSystem {
   operations = 0;
   /** The machine goes down in the middle of the operation with this number. */
   crashAtOperation: number | null = null;
-  /** While this is set, it is asked before a file is opened for reading or is read, and before a folder is listed. */
-  readErrorOf: ((path: string, call: 'open' | 'read' | 'list') => Error | null) | null = null;
+  /** While this is set, it is asked before a file is opened for reading or is read, a folder is listed, or a path is looked up. */
+  readErrorOf: ((path: string, call: 'open' | 'read' | 'list' | 'stat') => Error | null) | null = null;
   /** The number of errors that `readErrorOf` has given. */
   refusedReads = 0;
 
@@ -180,7 +180,7 @@ export class SimulatedDisk implements FileSystem {
     this.failNext.read.push(code);
   }
 
-  private refusalOf(path: string, call: 'open' | 'read' | 'list'): Error | null {
+  private refusalOf(path: string, call: 'open' | 'read' | 'list' | 'stat'): Error | null {
     const error = this.readErrorOf?.(path, call) ?? null;
     if (error !== null) this.refusedReads++;
     return error;
@@ -479,6 +479,8 @@ export class SimulatedDisk implements FileSystem {
 
   existsSync(path: string): boolean {
     if (this.down) throw new DiskDown();
+    const refusal = this.refusalOf(path, 'stat');
+    if (refusal !== null) throw refusal;
     return this.names.has(path) || this.directories.has(path);
   }
 

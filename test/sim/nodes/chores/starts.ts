@@ -46,9 +46,12 @@ const startBlind = async (node: SeededNode, cluster: SeededCluster): Promise<voi
   const { simulation } = cluster;
   const { disk, catalog } = node;
   const code = simulation.pick(PASSING_ERRORS);
-  const failingCall = simulation.pick(['open', 'read', 'list']);
+  const failingCall = simulation.pick(['open', 'read', 'list', 'lookup']);
+  // Every other call fails where a lookup does, as in a folder that belongs to another user.
   disk.readErrorOf = (path, call) =>
-    call === failingCall && path.includes('/snapshots') ? passingErrorOf(code, path) : null;
+    (failingCall === 'lookup' ? !path.endsWith('/snapshots') : call === failingCall) && path.includes('/snapshots')
+      ? passingErrorOf(code, path)
+      : null;
   const down = (): Promise<never> => Promise.reject(new TidelineError('not-ready', 'the catalog is down'));
   node.catalog = { ...catalog, ping: down, archive: new Proxy(catalog.archive, { get: () => down }) };
   node.start();
