@@ -54,9 +54,10 @@ export class ArchiveRecord {
     const filledUntil = asLogTime(Math.max(0, ...progress.map(({ archivedUntil }) => archivedUntil)));
     this.rows = progress;
     for (const { gap } of progress) if (gap && gap.until > (this.lastGap?.until ?? -1)) this.lastGap = gap;
-    if (filledUntil < expected) this.recorded = filledUntil;
+    const isOlder = filledUntil < expected;
+    if (isOlder) this.recorded = filledUntil;
     // A view that is behind the database, or has applied nothing yet, will archive the lost entries again.
-    const hasLost = filledUntil < expected && filledUntil <= logTime && logTime > 0;
+    const hasLost = isOlder && filledUntil <= logTime && logTime > 0;
     if (hasLost) {
       const from = asLogTime(Math.min(filledUntil, this.gap?.from ?? Infinity));
       this.suspected = { from, until: logTime, foundAt: clock.wallMs() };
