@@ -276,7 +276,9 @@ export class ReadPath {
       (await this.views.readCommands({ ...asked, timeoutMs: this.points.remainingMs(deadlineMs) }));
     const time = at.time ?? answer.position.logTime;
     this.observe(beganMs);
-    return { ...answer, partition, time, ...this.leaderFor(topic, partition, at) };
+    // An object that begins with a spread and then gains members costs V8 new hidden classes on every call.
+    const { results, position } = answer;
+    return { results, position, partition, time, ...this.leaderFor(topic, partition, at) };
   }
 
   /** Runs each command in the partition that has its key. The position is that of the first command's partition. */
