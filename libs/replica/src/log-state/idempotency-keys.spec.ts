@@ -43,3 +43,14 @@ test('idempotency keys are found until they expire, also after reuse and after a
     { numRuns: 20 },
   );
 });
+
+test('the memory of idempotency keys stays level while as many expire as are added', () => {
+  const keys = new IdempotencyKeys();
+  for (let at = 1; at <= 10_000; at++) {
+    keys.add(batchWith(at, at));
+    keys.expireUpTo(at - 100);
+  }
+  const [, ...pieces] = keys.encode();
+  // The hundred live keys lie in two blocks of 128 keys, at 40 bytes each.
+  expect(pieces.map(({ buffer }) => buffer.byteLength)).toEqual([128 * 40, 128 * 40]);
+});

@@ -108,20 +108,22 @@ export class IdempotencyKeys {
     const keys = new IdempotencyKeys();
     const count = reader.u32();
     const bytes = reader.bytes(count * ENTRY_BYTES);
-    for (let copied = 0; copied < count;) {
+    while (keys.count < count) {
       const block = keys.blockWithRoom();
-      const end = Math.min(count, copied + block.capacity);
-      bytes.copy(block.entries, 0, copied * ENTRY_BYTES, end * ENTRY_BYTES);
-      for (; copied < end; copied++) block.added();
+      const end = Math.min(count, keys.count + block.capacity);
+      bytes.copy(block.entries, 0, keys.count * ENTRY_BYTES, end * ENTRY_BYTES);
+      for (; keys.count < end; keys.count++) block.added();
     }
-    keys.count = count;
     return keys;
   }
 
   private blockWithRoom(): Block {
     const newest = this.blocks[this.blocks.length - 1];
     if (newest !== undefined && newest.end < newest.capacity) return newest;
-    const block = new Block(newest === undefined ? BLOCK_KEYS_MIN : Math.min(2 * newest.capacity, BLOCK_KEYS_MAX));
+    // The size follows the live keys. If it followed the last block, a steady trickle of keys would double it again and again.
+    let capacity = BLOCK_KEYS_MIN;
+    while (capacity <= this.count && capacity < BLOCK_KEYS_MAX) capacity *= 2;
+    const block = new Block(capacity);
     this.blocks.push(block);
     return block;
   }
