@@ -505,6 +505,12 @@ export const OPTION_TABLE = {
     15 * MINUTE_MS,
     'maximum transaction.timeout.ms of a Kafka producer',
   ),
+  'kafka-offsets-retention': limit(
+    EDGE,
+    kind.durationMs({ min: 0, max: 3650 * DAY_MS }),
+    7 * DAY_MS,
+    "how long an empty consumer group that only Kafka's clients have used keeps its offsets; 0: until it is deleted, like every other group. Set the same on every node",
+  ),
   'group-stuck-after': limit(
     EDGE,
     kind.durationMs({ min: 100, max: 7 * DAY_MS }),
