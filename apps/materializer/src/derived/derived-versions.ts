@@ -7,6 +7,7 @@ import {
   firstTopicOf,
   topicOfSource,
   totalsOf,
+  followsTimeZone,
   type DerivedPlan,
   type SourceLayout,
   type ViewStats,
@@ -37,6 +38,8 @@ import { rejectionProblem } from '../projections/projected-view.js';
 import { derivedDescriptionOf, lateEventsOf, partitionsOf } from './derived-reports.js';
 
 export const NOT_UPGRADED = 'derived views need all nodes to run 0.3.0 or later';
+const ZONES_NOT_UPGRADED =
+  'windows with timeZone need all nodes to run 0.7.0 or later, since the others would compute days of UTC';
 const REPLACES_LIVE = 'its code, its sources or their partitions have changed while it ran';
 const STALE: ReadPoint = { offset: NO_OFFSET, time: null };
 
@@ -95,10 +98,17 @@ export class DerivedVersions implements ServedView {
     return versions.find(({ rejectedSource }) => rejectedSource === null) ?? versions.at(-1) ?? null;
   }
 
+  private zoneRejectionOf({ parts }: DerivedPlan): string {
+    const hasOldNodes = this.host.hosts.description?.nodes.some(({ program }) => program.level < LEVEL_OF.timeZones);
+    const waits = this.host.hosts.level < LEVEL_OF.timeZones && hasOldNodes === true && parts.some(followsTimeZone);
+    return waits ? ZONES_NOT_UPGRADED : '';
+  }
+
   /** Starts and stops versions to match the topics and their hosts. `rejection` is a reason that applies to all derived views. */
   place(topics: readonly LogTopic[], rejection: string): void {
     const [plan, olderPlan] = this.plans;
-    this.rejection = rejection || rejectionOf(plan, topics) || this.targetRejectionOf(plan, topics);
+    this.rejection =
+      rejection || this.zoneRejectionOf(plan) || rejectionOf(plan, topics) || this.targetRejectionOf(plan, topics);
     const wanted = this.rejection === '' ? this.layOut(plan, topics) : null;
     if (wanted !== null) [this.partitions, this.topicId] = [wanted.layout.partitions, wanted.topics[0].id];
     if (wanted === null || wanted.layout.owned.length === 0) {
@@ -354,7 +364,7 @@ export class DerivedVersions implements ServedView {
     const { view, version, rejection, halted } = description;
     // A rolling upgrade must be able to go on, so it is no problem.
     const problems =
-      rejection !== '' && rejection !== NOT_UPGRADED
+      rejection !== '' && rejection !== NOT_UPGRADED && rejection !== ZONES_NOT_UPGRADED
         ? [rejectionProblem(view, this.older && version, rejection)]
         : halted.map(({ reason }) => ({
             code: 'view-halted' as const,

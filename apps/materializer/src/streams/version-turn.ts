@@ -1,5 +1,5 @@
 import { LEVEL_OF, NO_OFFSET, THIS_PROGRAM, TidelineError, asOffset, assertLevel, retryDelayMs } from '#kernel';
-import type { StreamDefinition, StreamProjection } from '#views';
+import { followsTimeZone, type StreamDefinition, type StreamProjection } from '#views';
 import { Subscription, first } from 'rxjs';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import type { PartitionHost, StreamPartition } from '../partition/hosted-partition.js';
@@ -11,10 +11,11 @@ import type { Timekeeper } from './timekeeper.js';
 const RETRY = { minMs: 20, maxMs: 1_000 };
 
 /** @throws TidelineError `not-ready` | `unsupported-version` unless every node understands the stream */
-export const assertStreamsLevel = ({ cluster }: PartitionHost, { lateTo }: StreamDefinition): void => {
+export const assertStreamsLevel = ({ cluster }: PartitionHost, stream: StreamDefinition): void => {
   const described = cluster?.describe() ?? { level: THIS_PROGRAM.level, nodes: [] };
   assertLevel(described, LEVEL_OF.streams, 'streams');
-  if (lateTo !== null) assertLevel(described, LEVEL_OF.lateEvents, 'streams with lateTo');
+  if (stream.lateTo !== null) assertLevel(described, LEVEL_OF.lateEvents, 'streams with lateTo');
+  if (followsTimeZone(stream)) assertLevel(described, LEVEL_OF.timeZones, 'windows with timeZone');
 };
 
 /**

@@ -67,6 +67,7 @@ interface PartialAggregate extends Contribution {
 /** Partial aggregates of another shape could not be merged. So the shape is part of their identity, even if the version was not raised. */
 const shapeIdOf = ({ calls, window }: Grouping, type: string | undefined): string => {
   const shape = [type, window?.sizeMs, window?.everyMs, calls.map((call) => [call.kind, call.limit, ...formOf(call)])];
+  if (window?.timeZone !== undefined) shape.push(window.timeZone);
   return (murmur2(Buffer.from(JSON.stringify(shape))) >>> 0).toString(16);
 };
 
@@ -216,6 +217,18 @@ const chunkOf = (input: Input, event: number): string =>
 
 const shortened = (input: string): string =>
   input.length <= KEY_INPUT_CHARS_MAX ? input : `#${createHash('sha256').update(input).digest('base64')}`;
+
+/**
+ * Returns the selection of the partial aggregates that the owner of some partitions needs, or null if it must read all. A selection names no
+ * time zone. It needs none for windows that do not overlap, because their partial aggregates have the keys of their groups.
+ */
+export const selectionOf = (
+  { partitions, owned }: Omit<FeedSelection, 'window'>,
+  { window }: Grouping,
+): FeedSelection | null => {
+  if (window?.zone) return window.everyMs === window.sizeMs ? { partitions, owned, window: null } : null;
+  return { partitions, owned, window: window && { sizeMs: window.sizeMs, everyMs: window.everyMs } };
+};
 
 /** Whether the entry of a hidden projection contributes to a group in the selected partitions. `key` has one character per byte. */
 export const isSelected = (key: string, { partitions, owned, window }: FeedSelection): boolean => {

@@ -52,6 +52,12 @@ export const chainOf = (definition: ViewDefinition): Set<ChainStep> => {
   return steps;
 };
 
+/** Whether the chain has windows that follow a time zone. A node before 0.7.0 would ignore the zone. */
+export const followsTimeZone = (definition: ViewDefinition): boolean =>
+  [...chainOf(definition)].some(
+    (step) => (step.kind === 'aggregate' ? step.window : step.kind === 'fold' ? step : null)?.timeZone !== undefined,
+  );
+
 /**
  * Adds what these views need to be hosted with them: the streams that their chains continue, and the derived views that streams look up.
  * Copies of a stream count as one.

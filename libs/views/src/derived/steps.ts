@@ -74,13 +74,22 @@ export interface UnionStep {
 }
 
 export interface WindowOptions<Row = unknown, Context = unknown> {
-  /** The length of a window. Windows start at multiples of `everyMs` since the epoch. */
+  /** The length of a window. Windows start at multiples of `everyMs` since the epoch, unless they have a `timeZone`. */
   readonly sizeMs: number;
   /**
    * The time between the starts of two windows, which must divide `sizeMs`. Default: `sizeMs`, so that windows do not overlap. A row is in
    * at most 100.
    */
   readonly everyMs?: number;
+  /**
+   * Makes the windows begin and end at midnight in this zone, such as `'Europe/Berlin'`. `sizeMs` and `everyMs` are then multiples of
+   * 86,400,000, and count the zone's days, of which some have 23 or 25 hours. Default: days of UTC, and weeks that begin on Thursday.
+   * - Windows are counted from Monday, 5 January 1970, so weeks begin on Monday. `windowStart` stays in UTC.
+   * - Where the clocks skip or repeat midnight, a day begins when they first reach its date.
+   * - The zones' rules are those of Node. When a country changes its rules, update Node on all nodes before the change takes effect.
+   * - Raise the version when you add, change or remove the option. A version with it begins once all nodes run 0.7.0 or later.
+   */
+  readonly timeZone?: string;
   /** Returns the row's time, in ms since the epoch. For events the default is the record's timestamp. */
   readonly at?: (row: Row, context: Context) => number;
   /**

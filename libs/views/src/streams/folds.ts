@@ -4,7 +4,7 @@ import { checkStored } from '../boundary/json-changes.js';
 import { shown } from '../boundary/shown-value.js';
 import { columnsProblem, functionProblem } from '../derived/chain-checks.js';
 import type { AggregateStep, RowFunction, WindowOptions } from '../derived/steps.js';
-import { checkedTime, paneOf, shapeOf, startText, windowProblem, windowsOf } from '../derived/windows.js';
+import { checkedTime, endOf, paneOf, shapeOf, startText, windowProblem, windowsOf } from '../derived/windows.js';
 import { TooLarge, expiring, isTtl } from '../projection/definition.js';
 import { LargeList, LargeSpans, type ListLayout, type Span, type Spans } from './large-states.js';
 import { AHEAD_MS_MAX, PUNCTUAL_MS } from './partition-time.js';
@@ -38,7 +38,8 @@ export interface TimeOptions<Value> {
   readonly graceMs?: number;
 }
 
-export interface FinalWindowOptions<Value> extends Pick<WindowOptions, 'sizeMs' | 'everyMs'>, TimeOptions<Value> {
+export interface FinalWindowOptions<Value>
+  extends Pick<WindowOptions, 'sizeMs' | 'everyMs' | 'timeZone'>, TimeOptions<Value> {
   /**
    * How long a key without open windows remembers which ones it has closed. Default: one hour. An event for a forgotten window gives a
    * second record.
@@ -274,8 +275,8 @@ export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions
 export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Columns): Folding => {
   const problem = windowProblem(options as WindowOptions, true) ?? columnsProblem(columns) ?? timeProblem(options);
   const summaries = new Summaries(problem === null ? columns : {});
-  const { graceMs = GRACE_MS, keepMs = KEEP_MS, sizeMs, everyMs, at: atOf } = { ...options };
-  const shape = shapeOf({ sizeMs, everyMs: everyMs ?? sizeMs });
+  const { graceMs = GRACE_MS, keepMs = KEEP_MS, sizeMs, timeZone, at: atOf } = { ...options };
+  const shape = shapeOf({ ...options } as WindowOptions);
   const resultOf = (span: Span): object => ({ windowStart: startText(span.start), ...summaries.resultOf(span) });
   const hasAt = atOf !== undefined;
   const { afterMsOf, closedOf, closeUntil, parts } = closing({ gapMs: 1, graceMs, keepMs, hasAt, summaries, resultOf });
@@ -287,18 +288,18 @@ export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Co
     const { open } = spans;
     const starts = windowsOf(paneOf(at, shape), shape);
     const summary = summaries.of(value, event);
-    const inTime = starts.filter((start) => start + sizeMs - 1 > closedOf(spans));
+    const inTime = starts.filter((start) => endOf(start, shape) - 1 > closedOf(spans));
     // The key may have forgotten that it has sent a window which this event opens.
-    const forgottenBy = context.now - context.delays.maxMs - sizeMs - graceMs - keepMs;
+    const forgottenBy = context.now - context.delays.maxMs - graceMs - keepMs;
     const mayBeForgotten =
       context.lateness === null
-        ? stored.clock === 0 && at <= forgottenBy
-        : inTime.some((start) => start <= forgottenBy && !open.some((window) => window.start === start));
+        ? stored.clock === 0 && at + sizeMs <= forgottenBy
+        : inTime.some((start) => endOf(start, shape) <= forgottenBy && !open.some((window) => window.start === start));
     if (inTime.length < starts.length || mayBeForgotten) event.late();
     if (inTime.length === 0) return undefined;
     for (const start of inTime) {
       if (!open.some((window) => window.start === start))
-        open.push({ start, end: start + sizeMs - 1, ...summaries.empty() });
+        open.push({ start, end: endOf(start, shape) - 1, ...summaries.empty() });
       summaries.add(
         open.find((window) => window.start === start)!,
         summary,
@@ -307,8 +308,8 @@ export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Co
     return closeUntil(nextClock, spans, event, context);
   };
   const code = [graceMs, keepMs, atOf, ...summaries.code];
-  const id = `windows ${sizeMs} ${shape.everyMs} ${summaries.shape}`;
-  return { call: 'finalWindows', shape: id, columns: summaries.columns, problem, code, on, ...parts };
+  const id = `windows ${sizeMs} ${shape.everyMs}${timeZone === undefined ? '' : ` ${timeZone}`} ${summaries.shape}`;
+  return { call: 'finalWindows', shape: id, columns: summaries.columns, timeZone, problem, code, on, ...parts };
 };
 
 /** An event that waits for partners until a stream time. */

@@ -77,6 +77,8 @@ export interface Folding {
   readonly columns?: readonly Column[];
   /** Whether the call has the option `at`. */
   readonly hasAt?: boolean;
+  /** The time zone of final windows. */
+  readonly timeZone?: string | undefined;
   /** The error in the call's arguments, or null. It is reported with the name of the stream. */
   readonly problem: string | null;
   readonly initial: unknown;
