@@ -22,6 +22,7 @@ import {
   declarationsAmong,
   firstTopicOf,
   joinedDeclarations,
+  takeUnknownOptions,
   topicsOf,
   type ViewQuery,
 } from '#views';
@@ -191,6 +192,7 @@ export class MaterializerModule {
     const { views = [], viewFiles: files = null } = parts;
     const { options, machine, stop } = parts.platform;
     const { scheduler, openCatalog: open = openCatalog } = machine;
+    const unknownOptions = takeUnknownOptions();
     const others = declarationsAmong(views);
     const declarations = joinedDeclarations(others, files);
     const { definitions } = declarations;
@@ -226,6 +228,7 @@ export class MaterializerModule {
           provide: Supervisor,
           inject: [COMMAND_LOG],
           useFactory: ({ beats }: LogPorts) => {
+            for (const warning of unknownOptions) parts.platform.logger.warn(warning);
             const supervisor = new Supervisor(parts.platform);
             if (files !== null || definitions.length + declared.byName.size > 0)
               supervisor.follow({

@@ -3,6 +3,7 @@ import {
   StreamDefinition,
   isDeclaredTopic,
   isViewDeclaration,
+  takeUnknownOptions,
   topicsOf,
   viewDefinitionOf,
   type Declarations,
@@ -45,6 +46,7 @@ export const exportedDeclarations = (code: ViewCode, loading: Loading): Promise<
     collect(code, modules, loading, endWatch)
       .finally(endWatch)
       .finally(cancel)
+      .finally(() => takeUnknownOptions().forEach((warning) => loading.warn(warning)))
       .then((found) => resolve({ ...found, codeHash: modules.hash }), reject);
   });
 

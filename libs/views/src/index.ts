@@ -33,6 +33,7 @@ export { Boundary, MISTAKE_KINDS, Overrun, textOfFailure, unpackedFailure } from
 export type { Failure, Mistake } from './boundary/boundary.js';
 export { textOfMistake } from './boundary/mistakes.js';
 export { framesOf, noteViewFile, placeIn } from './boundary/places.js';
+export { takeUnknownOptions } from './boundary/unknown-options.js';
 export { keepRecordDate } from './boundary/record-clock.js';
 export { Cell, STOPPABLE_FRAME, nextCallNumber, running, slowTicks, type Call } from './boundary/running-call.js';
 export { CALL_ID_NUMBERS, writeCallId } from './boundary/running-call.js';

@@ -72,6 +72,12 @@ test('a dry run names the entries that a new index would make unwritable', async
   );
 });
 
+test('a dry run names an unknown option with its line, and passes', async () => {
+  expect(await dryRun(notes('retention: { days: 7 }'), '--data', 'none')).toMatch(
+    /release-\d+\.ts:3: topic\(\) has no option retention\.days, and ignores it\. The options are ms, bytes\n[^]*exit 0$/,
+  );
+});
+
 test('a misspelt field fails a dry run even without data, and a nullable short form is only pointed out', async () => {
   expect(await dryRun(notes("unique: ['txet']"), '--data', 'none')).toMatch(/names the field txet[^]*exit 1$/);
   expect(await dryRun(notes("belongsTo: { up: 'notes' }"))).toMatch(/warning: topic notes: up may be null[^]*exit 0$/);

@@ -2,7 +2,7 @@
  * Which methods a path has. Fastify answers 404 for a path it knows under another method; the right answer is
  * 405 with `Allow`. Asked only when a request found no route, so it need not be fast.
  */
-import { nearestName } from '../options/nearest-name.js';
+import { nearestName } from '#kernel';
 
 /** The most characters of a path that an error shows. */
 const PATH_CHARS_MAX = 200;

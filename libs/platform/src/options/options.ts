@@ -10,8 +10,7 @@ import { readFileSync } from 'node:fs';
 import { hostname as systemHostname, networkInterfaces } from 'node:os';
 import { basename } from 'node:path';
 import { parseDocument } from 'yaml';
-import { TidelineError, VIEW_DEFAULTS, textOfFile, withoutDatabaseUrl } from '#kernel';
-import { nearestName } from './nearest-name.js';
+import { TidelineError, VIEW_DEFAULTS, nearestName, textOfFile, withoutDatabaseUrl } from '#kernel';
 import { checkTogether } from './option-checks.js';
 import * as kind from './option-kind.js';
 import {

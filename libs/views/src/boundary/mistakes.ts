@@ -1,5 +1,6 @@
 import { revealed } from '#kernel';
 import { textOfFailure, type Boundary, type Mistake, type MistakeKind } from './boundary.js';
+import { takeUnknownOptions } from './unknown-options.js';
 
 const ADVICE: Readonly<Record<MistakeKind, string>> = {
   changed:
@@ -21,13 +22,18 @@ export const textOfMistake = (boundary: Boundary, kind: MistakeKind): string => 
   return `${boundary.title}: ${textOfFailure(boundary.sources, mistake.key, mistake, isOwn)}. ${ADVICE[kind]}`;
 };
 
+// oxlint-disable-next-line no-console -- Test runners show the console beside the test that has written to it.
+const print = (warning: string): void => console.warn(`tideline: ${warning}`);
+
+/** Prints the options that calls have ignored, for a test of views, which has no log. */
+export const printUnknownOptions = (): void => takeUnknownOptions().forEach(print);
+
 const printed = new WeakSet<Mistake>();
 
 /** Prints the mistakes that are new, for a test of views, which has no status. */
 export const printMistakes = (boundary: Boundary): void => {
   for (const [kind, mistake] of boundary.mistakes) {
-    // oxlint-disable-next-line no-console -- Test runners show the console beside the test that has written to it.
-    if (!printed.has(mistake)) console.warn(`tideline: ${revealed(textOfMistake(boundary, kind))}`);
+    if (!printed.has(mistake)) print(revealed(textOfMistake(boundary, kind)));
     printed.add(mistake);
   }
 };

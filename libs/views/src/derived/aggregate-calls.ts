@@ -1,3 +1,4 @@
+import { noteUnknownOptions, type OptionNames } from '../boundary/unknown-options.js';
 import type { AggregateCall, AggregateKind, OrderField, RowFunction } from './steps.js';
 
 /** One column of `aggregate`. */
@@ -28,6 +29,8 @@ export interface NumericOrder {
   readonly numeric: true;
 }
 
+const ORDER_OPTIONS: OptionNames<NumericOrder> = { numeric: true };
+
 /** The values that aggregates skip, as in SQL. */
 type Absent = null | undefined;
 /** The result of an aggregate without any input, if its function can return nothing. A function that returns `any` counts as one that cannot. */
@@ -50,6 +53,8 @@ export interface DecimalOptions {
   readonly scale: number;
 }
 
+const DECIMAL_OPTIONS: OptionNames<DecimalOptions> = { scale: true };
+
 /** An aggregate whose function returns numbers. The form without null is for functions that always do. */
 interface NumericAggregate {
   <Row, Context>(of: (row: Row, context: Context) => number): Aggregate<Row, number, Context>;
@@ -67,10 +72,12 @@ interface SummingAggregate {
 
 /** `functions.map(sum)` passes an index and an array, which are no options. */
 const summing = (plain: AggregateKind, decimal: AggregateKind): SummingAggregate =>
-  ((of: RowFunction, ...rest: (DecimalOptions | undefined)[]): AggregateCall =>
-    rest.length === 1 && rest[0] !== undefined
+  function called(of: RowFunction, ...rest: (DecimalOptions | undefined)[]): AggregateCall {
+    noteUnknownOptions(plain, called, rest[0], DECIMAL_OPTIONS);
+    return rest.length === 1 && rest[0] !== undefined
       ? { kind: decimal, of, scale: rest[0]?.scale }
-      : { kind: plain, of }) as SummingAggregate;
+      : { kind: plain, of };
+  } as SummingAggregate;
 
 /**
  * The sum of the numbers, which does not depend on the order of the rows. A summand is within ±1e290.
@@ -121,10 +128,12 @@ interface ExtremeAggregate {
 }
 
 const extreme = (kind: 'min' | 'max'): ExtremeAggregate =>
-  ((of: RowFunction, options?: NumericOrder): AggregateCall =>
-    options?.numeric === true
+  function called(of: RowFunction, options?: NumericOrder): AggregateCall {
+    noteUnknownOptions(kind, called, options, ORDER_OPTIONS);
+    return options?.numeric === true
       ? { kind: 'numericExtreme', of, limit: 1, order: [{ by: of, isDescending: kind === 'max', isNumeric: true }] }
-      : { kind, of }) as ExtremeAggregate;
+      : { kind, of };
+  } as ExtremeAggregate;
 
 /** The least number or text. Numbers come before texts. To compare decimal texts by their amounts, write `min(of, { numeric: true })`. */
 export const min: ExtremeAggregate = extreme('min');
@@ -158,11 +167,10 @@ interface Direction {
 }
 
 const direction = (isDescending: boolean): Direction =>
-  ((by: RowFunction, options?: NumericOrder): OrderField => ({
-    by,
-    isDescending,
-    isNumeric: options?.numeric === true,
-  })) as Direction;
+  function called(by: RowFunction, options?: NumericOrder): OrderField {
+    noteUnknownOptions(isDescending ? 'desc' : 'asc', called, options, ORDER_OPTIONS);
+    return { by, isDescending, isNumeric: options?.numeric === true };
+  } as Direction;
 
 /** Orders by a field, with the least value first. To order decimal texts by their amounts, write `asc(by, { numeric: true })`. */
 export const asc: Direction = direction(false);

@@ -1,4 +1,6 @@
+/* oxlint-disable typescript/unbound-method -- A method is passed only to find its caller in a stack trace. */
 import { DECLARED_AT, placeOfCaller } from '../boundary/places.js';
+import { noteUnknownOptions, type OptionNames } from '../boundary/unknown-options.js';
 import type { IndexNames } from '../projection/index-names.js';
 import type { Indexed } from '../queries/query-types.js';
 import type { Aggregate } from './aggregate-calls.js';
@@ -33,6 +35,26 @@ interface WindowFields {
   readonly windowStart: string;
 }
 
+const WINDOW_OPTIONS: OptionNames<WindowOptions> = {
+  sizeMs: true,
+  everyMs: true,
+  timeZone: true,
+  at: true,
+  keepMs: true,
+};
+const VIEW_OPTIONS: OptionNames<DerivedViewOptions & Indexed> = {
+  name: true,
+  version: true,
+  from: true,
+  dates: true,
+  by: true,
+  indexes: true,
+  sorted: true,
+  onError: true,
+  partitioned: true,
+  publishTo: true,
+};
+
 /** The type of the rows of a table or a derived view. */
 export type RowOf<Rows> = Rows extends Table<infer Row> ? Row : never;
 
@@ -54,6 +76,7 @@ export class Groups<Row, Context, Fields> {
   /** One row per group and window. The window's start ends the key. */
   window(options: WindowOptions<Row, Context>): Groups<Row, Context, Fields & WindowFields> {
     if (this.parts.window !== undefined) throw new TypeError('window is called once');
+    noteUnknownOptions('window', this.window, options, WINDOW_OPTIONS);
     return new Groups({ ...this.parts, window: options as WindowOptions });
   }
 
@@ -86,7 +109,8 @@ export abstract class Rows<Row, Context> {
 
   /** One row per window, keyed by its start. */
   window(options: WindowOptions<Row, Context>): Groups<Row, Context, WindowFields> {
-    return this.whole().window(options);
+    noteUnknownOptions('window', this.window, options, WINDOW_OPTIONS);
+    return new Groups({ input: this.step, fields: undefined, window: options as WindowOptions });
   }
 
   /** One row for everything, under the key `all`. */
@@ -235,7 +259,7 @@ export class Table<Row> extends Rows<Row, string> {
     // `Fields` is always `Row`. As a parameter, it lets a table pass for one of a wider row.
     options: DerivedViewOptions<Row, Lookups, Sorted> & Indexed<NoInfer<Fields>>,
   ): DerivedView<Row, Lookups, Sorted> {
-    // oxlint-disable-next-line typescript/unbound-method -- The method is not called.
+    noteUnknownOptions('view', this.view, options, VIEW_OPTIONS);
     const placed = { ...(options as DerivedViewOptions), [DECLARED_AT]: placeOfCaller(this.view) };
     const step: ViewStep = { kind: 'view', input: this.step, options: placed };
     checkView(step);

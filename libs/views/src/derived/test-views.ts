@@ -10,8 +10,9 @@ import {
 } from '#kernel';
 import type { ScanPage, ViewChange } from '#maps';
 import { batchRecordCount, type FeedChange } from '#wire';
-import { printMistakes } from '../boundary/mistakes.js';
+import { printMistakes, printUnknownOptions } from '../boundary/mistakes.js';
 import { shown } from '../boundary/shown-value.js';
+import { noteUnknownOptions, type OptionNames } from '../boundary/unknown-options.js';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { eventAt, type FoldedEvent } from '../projection/fold-view.js';
@@ -391,8 +392,11 @@ export class TestViews {
  * default read. Without `now`, no timestamp counts as far in the future.
  * @throws TidelineError `bad-option` for views that a node would refuse
  */
-export const testViews = (views: readonly ViewDeclaration[], { now }: { readonly now?: number } = {}): TestViews =>
-  new TestViews(views, now);
+export const testViews = (views: readonly ViewDeclaration[], options: { readonly now?: number } = {}): TestViews => {
+  noteUnknownOptions('testViews', testViews, options, { now: true } satisfies OptionNames<typeof options>);
+  printUnknownOptions();
+  return new TestViews(views, options.now);
+};
 
 /** Runs the views of a release like `testViews`. It prints nothing: the caller reads the mistakes from the boundaries. */
 export const triedViews = (definitions: readonly ViewDefinition[]): [TestViews, ViewBoundary[]] => {

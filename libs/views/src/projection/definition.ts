@@ -5,6 +5,7 @@ import { Boundary, Overrun, type Failure } from '../boundary/boundary.js';
 import { checkStored, isPromise, settled } from '../boundary/json-changes.js';
 import { DECLARED_AT, placeOfCaller, type Placed } from '../boundary/places.js';
 import { running, type Subject } from '../boundary/running-call.js';
+import { noteUnknownOptions, type OptionNames } from '../boundary/unknown-options.js';
 import { byProblem, type FieldLists } from '../queries/fields.js';
 import type { Indexed } from '../queries/query-types.js';
 import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
@@ -86,6 +87,22 @@ export interface ViewOptions<State = unknown, Old = unknown> {
   /** Set by `fold`, whose methods only wrap the author's code: the functions and values whose texts tell that the code has changed. */
   readonly functions?: readonly unknown[];
 }
+
+/** The options that `View` and `fold` share. */
+export const PROJECTION_OPTIONS: OptionNames<Omit<ViewOptions, 'topic' | 'functions'> & Indexed> = {
+  name: true,
+  version: true,
+  from: true,
+  migrate: { from: true, state: true } satisfies OptionNames<Migration<unknown, unknown>>,
+  ttlMs: true,
+  archive: true,
+  onError: true,
+  by: true,
+  indexes: true,
+  sorted: true,
+  key: true,
+};
+const VIEW_OPTIONS: OptionNames<ViewOptions & Indexed> = { topic: true, ...PROJECTION_OPTIONS, functions: true };
 
 const MARKS = Symbol.for('tideline.views');
 const EXPIRING = Symbol.for('tideline.expiring');
@@ -175,6 +192,8 @@ const ANY = '';
 export const View = <State = never, Old = unknown>(
   options: ViewOptions<State, Old> & Indexed<NoInfer<State>>,
 ): ((type: ViewType) => void) => {
+  // Options that have a place come from `fold`, which has checked them under its own name.
+  if (!(DECLARED_AT in { ...options })) noteUnknownOptions('View', View, options, VIEW_OPTIONS);
   const placed = { [DECLARED_AT]: placeOfCaller(View), ...(options as unknown as ViewOptions) };
   return (type) => void optionsOf.set(type, placed);
 };

@@ -1,5 +1,6 @@
 import { CONTENT_TYPE_HEADER, JSON_TYPE, asLogTime, asOffset, type LogTime } from '#kernel';
-import { printMistakes } from '../boundary/mistakes.js';
+import { printMistakes, printUnknownOptions } from '../boundary/mistakes.js';
+import { noteUnknownOptions, type OptionNames } from '../boundary/unknown-options.js';
 import { definitionOf, type Step, type ViewType } from './definition.js';
 import { NO_TYPE, typedBy } from './untyped-records.js';
 import { eventValueOf, type ViewEvent } from './view-event.js';
@@ -37,6 +38,8 @@ export const foldView = <State = unknown>(
   events: Iterable<FoldedEvent>,
   options: { readonly until?: number } = {},
 ): FoldedView<State> => {
+  noteUnknownOptions('foldView', foldView, options, { until: true } satisfies OptionNames<typeof options>);
+  printUnknownOptions();
   const definition = definitionOf(type);
   const states = new Map<string, { text: string; logTime: number; expiresAt: number }>();
   const deadLetters: { offset: number; error: string }[] = [];

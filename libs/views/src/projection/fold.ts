@@ -1,10 +1,19 @@
 import { TidelineError } from '#kernel';
 import { reporterOfInitial } from '../boundary/json-changes.js';
 import { DECLARED_AT, placeOfCaller } from '../boundary/places.js';
+import { noteUnknownOptions, type OptionNames } from '../boundary/unknown-options.js';
 import type { Indexed } from '../queries/query-types.js';
 import type { OutputOf } from '../topics/schema.js';
 import { isDeclaredTopic, type EventSchemas, type EventTopic } from '../topics/topic.js';
-import { Apply, View, type IndexFunction, type Next, type ViewOptions, type ViewType } from './definition.js';
+import {
+  Apply,
+  PROJECTION_OPTIONS,
+  View,
+  type IndexFunction,
+  type Next,
+  type ViewOptions,
+  type ViewType,
+} from './definition.js';
 import type { IndexNames } from './index-names.js';
 import type { SortFunction } from './sorted-range.js';
 import type { ViewEvent } from './view-event.js';
@@ -37,6 +46,12 @@ export interface FoldOptions<
   readonly initial: State;
   readonly on: FoldHandlers<Events, NoInfer<State>>;
 }
+
+const FOLD_OPTIONS: OptionNames<Omit<FoldOptions<EventSchemas, unknown>, 'functions'>> = {
+  initial: true,
+  on: true,
+  ...PROJECTION_OPTIONS,
+};
 
 /** A projection that `fold` has made. It is registered like a `@View` class. */
 export interface Fold<
@@ -86,6 +101,7 @@ export const fold = <
   topic: EventTopic<Events>,
   given: FoldOptions<Events, State, Old, Lookups, Sorted>,
 ): Fold<State, Events, Lookups, Sorted> => {
+  noteUnknownOptions('fold', fold, given, FOLD_OPTIONS);
   const isOfEvents = isDeclaredTopic(topic) && topic.kind === 'events';
   const problem = isOfEvents ? foldProblem(given) : 'fold takes a topic that declares events';
   if (problem !== null) throw new TidelineError('bad-option', `view ${given.name}: ${problem}`);

@@ -1,5 +1,7 @@
+/* oxlint-disable typescript/unbound-method -- A method is passed only to find its caller in a stack trace. */
 import { TidelineError } from '#kernel';
 import { DECLARED_AT, placeOfCaller } from '../boundary/places.js';
+import { noteUnknownOptions, type OptionNames } from '../boundary/unknown-options.js';
 import type { AggregateStep, ChainStep, RowFunction } from '../derived/steps.js';
 import { Rows, type Aggregated, type Aggregates, type ForeignKey, type Table } from '../derived/table.js';
 import type { Next } from '../projection/definition.js';
@@ -10,7 +12,7 @@ import { isDeclaredTopic, schemaOf } from '../topics/topic.js';
 import type { DeclaredTopic, EventSchemas, EventTopic, ValueTopic } from '../topics/topic.js';
 import { deduplicating, finalWindowing, joining, misplacedProblem, sessioning } from './folds.js';
 import type { FinalWindowOptions, JoinOptions, TimeOptions } from './folds.js';
-import { checkStream } from './stream-checks.js';
+import { STREAM_OPTIONS, checkStream } from './stream-checks.js';
 import type { FoldEvent, FoldTimer, Folding, LookupStep, StreamOptions, StreamStep } from './stream-steps.js';
 
 /** The options of a fold whose handlers may emit. `initial`, `on` and `ttlMs` are those of a fold that is a projection. */
@@ -29,6 +31,22 @@ export interface StreamFoldOptions<Value, State, Out> {
    */
   readonly expired?: (state: NonNullable<NoInfer<State>>, timer: FoldTimer<Out>) => Next<NoInfer<State>> | void;
 }
+
+const FOLD_OPTIONS: OptionNames<StreamFoldOptions<unknown, unknown, unknown>> = {
+  initial: true,
+  on: true,
+  ttlMs: true,
+  expired: true,
+};
+const TIME_OPTIONS: OptionNames<TimeOptions<unknown>> = { at: true, graceMs: true };
+const WINDOW_OPTIONS: OptionNames<FinalWindowOptions<unknown>> = {
+  sizeMs: true,
+  everyMs: true,
+  timeZone: true,
+  keepMs: true,
+  ...TIME_OPTIONS,
+};
+const JOIN_OPTIONS: OptionNames<JoinOptions<unknown, unknown, unknown>> = { unmatched: true, ...TIME_OPTIONS };
 
 export interface Session {
   readonly key: string;
@@ -89,6 +107,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
    * Emitted>`, unless it emits the type that it reads. An event or timer emits at most 10,000 records, with 8 MiB together.
    */
   fold<State, Out = Value>(options: StreamFoldOptions<Value, State, Out>): Events<Out> {
+    noteUnknownOptions('fold', this.fold, options, FOLD_OPTIONS);
     const { initial, on, expired, ttlMs } = { ...options };
     const code = [JSON.stringify(initial), ...handlersOf(on).flat(), expired];
     const problem = foldProblem({ initial, on }) ?? misplacedProblem(options);
@@ -109,6 +128,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     columns: Columns,
     options: TimeOptions<Value> = {},
   ): Events<Aggregated<Session, Columns>> {
+    noteUnknownOptions('sessions', this.sessions, options, TIME_OPTIONS);
     return folded(
       this.step,
       sessioning(gapMs, columns as AggregateStep['aggregates'], options as TimeOptions<unknown>),
@@ -120,6 +140,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     options: FinalWindowOptions<Value>,
     columns: Columns,
   ): Events<Aggregated<FinalWindow, Columns>> {
+    noteUnknownOptions('finalWindows', this.finalWindows, options, WINDOW_OPTIONS);
     const folding = finalWindowing(options as FinalWindowOptions<unknown>, columns as AggregateStep['aggregates']);
     return folded(this.step, folding);
   }
@@ -134,6 +155,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     combine: (left: Value, right: Other, key: string) => Out,
     options: JoinOptions<Value, Other, Unmatched> = {},
   ): Events<Out | Unmatched> {
+    noteUnknownOptions('joinWithin', this.joinWithin, options, JOIN_OPTIONS);
     const both: ChainStep = { kind: 'either', call: 'joinWithin', input: this.step, other: other?.step };
     type Any = Parameters<typeof joining>;
     return folded(both, joining(ms, combine as Any[1], options as Any[2]));
@@ -160,9 +182,9 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
   ): Stream<OutputOf<Schemas[Type]>>;
   to(topic: string, options: StreamOptions & { readonly type?: string }): Stream<NonNullable<Value>>;
   to(target: string | DeclaredTopic, options: StreamStep['options']): Stream<unknown> {
-    // oxlint-disable-next-line typescript/unbound-method -- The method is not called.
     const stream = { input: this.step, target, options: { ...options, [DECLARED_AT]: placeOfCaller(this.to) } };
     checkStream(stream);
+    noteUnknownOptions('to', this.to, options, STREAM_OPTIONS);
     return new Stream(stream);
   }
 }

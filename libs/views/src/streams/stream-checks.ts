@@ -1,15 +1,31 @@
 import { TidelineError, nameProblem } from '#kernel';
 import { STREAM_VERSION_MAX } from '#wire';
 import { shown } from '../boundary/shown-value.js';
+import { adviceOnOption, type OptionNames } from '../boundary/unknown-options.js';
 import { functionProblem, isEvents, isName, problemOf } from '../derived/chain-checks.js';
 import { rowStepsOf, type ChainStep } from '../derived/steps.js';
 import { isTtl } from '../projection/definition.js';
 import { handlersOf } from '../projection/fold.js';
 import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
 import { misplacedProblem } from './folds.js';
-import { stepsUpTo, type EitherStep, type FoldStep, type LookupStep, type StreamStep } from './stream-steps.js';
+import {
+  stepsUpTo,
+  type EitherStep,
+  type FoldStep,
+  type LookupStep,
+  type StreamMigration,
+  type StreamStep,
+} from './stream-steps.js';
 
-const OPTIONS = ['name', 'version', 'from', 'onError', 'migrate', 'lateTo', 'type'];
+export const STREAM_OPTIONS: OptionNames<StreamStep['options']> = {
+  name: true,
+  version: true,
+  from: true,
+  onError: true,
+  migrate: { from: true, state: true } satisfies OptionNames<StreamMigration>,
+  lateTo: true,
+  type: true,
+};
 const SEND_FIRST = 'send the events to a topic with to() first';
 
 export const wrongStream = (name: string, problem: string): TidelineError =>
@@ -34,8 +50,12 @@ export const checkStream = (stream: StreamStep): void => {
 
 const optionsProblem = ({ options }: StreamStep): string | null => {
   const { version, from = 'retained', onError = 'halt', migrate } = options;
-  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
-  if (unknown !== undefined) return misplacedProblem({ [unknown]: true }) ?? `there is no option ${unknown}`;
+  const unknown = Object.keys(options).find((name) => !Object.hasOwn(STREAM_OPTIONS, name));
+  if (unknown !== undefined)
+    return (
+      misplacedProblem({ [unknown]: true }) ??
+      `there is no option ${unknown}. ${adviceOnOption(unknown, STREAM_OPTIONS)}`
+    );
   if (!Number.isInteger(version) || version < 1 || version > STREAM_VERSION_MAX)
     return `version is a whole number from 1 to ${STREAM_VERSION_MAX}, not ${String(version)}`;
   if (from !== 'retained' && from !== 'latest') return "from is 'retained' or 'latest'";

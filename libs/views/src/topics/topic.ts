@@ -1,6 +1,7 @@
 import { TidelineError, VIEW_LIMIT_NAMES, topicNameProblem, topicSettingsOf, type GivenTopicSettings } from '#kernel';
 import { placeOfCaller, type Place } from '../boundary/places.js';
 import { shown } from '../boundary/shown-value.js';
+import { adviceOnOption, noteUnknownOptions, type OptionNames } from '../boundary/unknown-options.js';
 import { INDEXES_MAX, byProblem, isFieldName, type FieldLists } from '../queries/fields.js';
 import type { By, KeyFieldOf, OrderFieldOf, Where } from '../queries/query-types.js';
 import {
@@ -101,17 +102,6 @@ type UniqueOption<Row> = UniqueFields<Row> | { readonly fields: UniqueFields<Row
 
 export const DELAY_MS_MAX = 30 * 86_400_000;
 const DECLARED = Symbol.for('tideline.topic');
-const SETTINGS: Record<keyof GivenTopicSettings, true> = {
-  partitions: true,
-  copies: true,
-  retention: true,
-  regions: true,
-  spread: true,
-  reads: true,
-  view: true,
-  compact: true,
-  expiredTo: true,
-};
 
 interface GivenOptions extends TopicOptions {
   readonly value?: unknown;
@@ -122,6 +112,36 @@ interface GivenOptions extends TopicOptions {
   readonly belongsTo?: unknown;
   readonly postgres?: unknown;
 }
+
+type NamesIn<Setting extends keyof GivenTopicSettings> = OptionNames<Extract<GivenTopicSettings[Setting], object>>;
+
+const OPTIONS: OptionNames<GivenOptions> = {
+  value: true,
+  events: true,
+  check: true,
+  upgrade: true,
+  by: true,
+  unique: true,
+  belongsTo: true,
+  postgres: true,
+  delayMs: true,
+  partitions: true,
+  copies: true,
+  retention: { ms: true, bytes: true } satisfies NamesIn<'retention'>,
+  regions: true,
+  spread: true,
+  reads: { consistency: true, maxLagMs: true } satisfies NamesIn<'reads'>,
+  view: {
+    kind: true,
+    archive: true,
+    defaultTtlMs: true,
+    maxIdleMs: true,
+    maxEntries: true,
+    maxBytes: true,
+  } satisfies NamesIn<'view'>,
+  compact: true,
+  expiredTo: true,
+};
 
 const isRelation = (given: unknown): given is Relation =>
   typeof given === 'object' && given !== null && !isDeclaredTopic(given) && 'topic' in given;
@@ -179,8 +199,8 @@ const parentsOf = (belongsTo: unknown): Pick<ValueTopic, 'belongsTo' | 'onDelete
 
 const problemOf = (name: string, options: GivenOptions): string | null => {
   const { value, events, check, upgrade, by, unique, belongsTo, postgres, delayMs = 1, ...settings } = options;
-  const unknown = Object.keys(settings).find((option) => !Object.hasOwn(SETTINGS, option));
-  if (unknown !== undefined) return `there is no option ${unknown}`;
+  const unknown = Object.keys(options).find((option) => !Object.hasOwn(OPTIONS, option));
+  if (unknown !== undefined) return `there is no option ${unknown}. ${adviceOnOption(unknown, OPTIONS)}`;
   if (check !== undefined && check !== 'node' && check !== 'client') return 'check is node or client';
   if (!Number.isInteger(delayMs) || delayMs < 1 || delayMs > DELAY_MS_MAX)
     return `delayMs is a whole number from 1 to ${DELAY_MS_MAX} (30 days), not ${shown(delayMs)}. Leave it out if the producers are punctual`;
@@ -309,6 +329,7 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   if (badName !== null) throw new TidelineError('bad-option', `topic ${badName}`);
   const problem = problemOf(name, options);
   if (problem !== null) throw new TidelineError('bad-option', `topic ${name}: ${problem}`);
+  noteUnknownOptions('topic', topic, options, OPTIONS);
   const { value, events, check = 'node', upgrade, by, unique, belongsTo, postgres, delayMs, ...stated } = options;
   const settings = withPostgresDefaults(stated, postgres as PostgresBinding | undefined);
   const ofFields = Object.entries({
