@@ -29,6 +29,8 @@ x-log: &log
 
 x-log-environment: &log-environment
   <<: *environment
+  # A node does not start with a clock that is further ahead of its logs. After a longer stop, raise this for one start.
+  TIDELINE_CLOCK_LEAP_MAX: ${CLOCK_LEAP_MAX:-30d}
   TIDELINE_TOPICS: ${TOPICS:-default}
 
 x-materializer: &materializer

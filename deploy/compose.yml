@@ -26,6 +26,8 @@ x-environment: &environment
   TIDELINE_BIND: 0.0.0.0
   TIDELINE_INSECURE: 'true'
   TIDELINE_SHUTDOWN_TIMEOUT_MS: 10s
+  # A node does not start with a clock that is further ahead of its logs. After a longer stop, raise this for one start.
+  TIDELINE_CLOCK_LEAP_MAX: ${CLOCK_LEAP_MAX:-30d}
   TIDELINE_TOPICS: ${TOPICS:-default}
   TIDELINE_VIEWS: ${VIEWS:+/views}
   TIDELINE_POSTGRES: ${TIDELINE_POSTGRES:-}

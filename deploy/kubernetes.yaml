@@ -85,6 +85,8 @@ spec:
             # The root of a volume may have other files, such as lost+found.
             - { name: TIDELINE_DATA_DIR, value: /var/lib/tideline/data }
             - { name: TIDELINE_SHUTDOWN_TIMEOUT_MS, value: 20s }
+            # A node does not start with a clock that is further ahead of its logs. After a longer stop, raise this for one start.
+            - { name: TIDELINE_CLOCK_LEAP_MAX, value: 30d }
             - { name: TIDELINE_TLS_CERT, value: /secrets/node.pem }
             - { name: TIDELINE_TLS_KEY, value: /secrets/node.key }
             - { name: TIDELINE_ADMIN_PASSWORD_FILE, value: /secrets/admin-password }

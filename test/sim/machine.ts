@@ -28,6 +28,7 @@ import {
   asOffset,
   assert,
   isTidelineError,
+  withMedian,
   type Clock,
   type GroupId,
   type NodeId,
@@ -343,10 +344,11 @@ export class Machine {
   private async run(environment: LogEnvironment, directory: DataDirectory): Promise<void> {
     const { world, id, address } = this;
     const { swarm } = world;
-    const { clock, scheduler, rng, transport } = environment;
+    const { scheduler, rng, transport } = environment;
     this.hasJoined = true;
     this.watchFolders(directory);
     const log = this.startLog(environment, directory);
+    const clock = withMedian(environment.clock, () => log.medianMs);
     const { commandLog } = log;
     const { database } = this;
     const archive = database && new SimulatedArchive(database, scheduler, this.rng.fork());

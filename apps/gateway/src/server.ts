@@ -8,14 +8,17 @@ import { DeclaredTopics, topicsOf, type PartitionPlace } from '#views';
 import { GatewayModule } from './gateway.module.js';
 import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
 
-const remoteLog = ({ options, machine }: Platform, transport: Transport): LogPorts => {
+const remoteLog = (platform: Platform, transport: Transport): LogPorts => {
+  const { options, machine } = platform;
   const directory = new RemoteLogNodeDirectory({
     transport,
     hello: { nodeId: NO_NODE, clusterId: '', software: 'tideline', addresses: {} },
     seeds: options.join.map(formatAddress),
   });
   const { region, requestTimeoutMs: timeoutMs } = options;
-  return new RoutingCommandLog({ directory, rng: machine.rng, region, timeoutMs }).ports;
+  const log = new RoutingCommandLog({ directory, rng: machine.rng, region, timeoutMs });
+  platform.followClocks(() => log.medianMs);
+  return log.ports;
 };
 
 /** A host that has stopped counts as alive for ten seconds. If it still does after this time, the fault is this gateway's. */

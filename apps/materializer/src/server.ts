@@ -26,7 +26,8 @@ const exitIfAllForeign = async (transport: Transport, hello: Hello, seeds: reado
 };
 
 /** Connects to the log on other nodes. A new data directory first joins the cluster to get its node id. */
-const joinLog = async ({ options, logger, machine }: Platform, transport: Transport): Promise<LogPorts> => {
+const joinLog = async (platform: Platform, transport: Transport): Promise<LogPorts> => {
+  const { options, logger, machine } = platform;
   const { region, zone } = options;
   const { fs, rng, scheduler } = machine;
   const data = openDataDirectory({ fs, directory: options.dataDir });
@@ -37,6 +38,7 @@ const joinLog = async ({ options, logger, machine }: Platform, transport: Transp
   if (clusterId !== '') void exitIfAllForeign(transport, { ...hello, service: 'log' }, seeds);
   const directory = new RemoteLogNodeDirectory({ transport, hello, seeds });
   const log = new RoutingCommandLog({ directory, rng, region });
+  platform.followClocks(() => log.medianMs);
   const addresses = {
     view: `${options.advertiseHost}:${options.viewPort}`,
     http: `${options.advertiseHost}:${options.httpPort}`,

@@ -332,12 +332,14 @@ export class LocalLogNode implements LogNode, LocalNode {
   describe(): Promise<ClusterDescription> {
     const follower = this.leader?.follower;
     const metadata = follower?.isCaughtUp ? follower.metadata : null;
+    const medianMs = this.options.node.wallClocks.clusterMs();
     return Promise.resolve({
       clusterId: this.options.membership.clusterId,
       node: this.id,
       metadataOffset: metadata?.offset ?? NO_OFFSET,
       nextGroup: metadata?.nextGroup ?? asGroupId(1),
       nodes: this.options.nodes(),
+      ...(medianMs !== null && { medianMs }),
       // A node that has not read its metadata yet knows the level from its last run.
       level: metadata?.topics.size ? metadata.members.level : (follower?.parts.directory.level ?? FIRST_PROGRAM.level),
       topics: metadata ? [...metadata.topics.values()].map((topic) => this.describeTopic(topic, metadata)) : [],

@@ -33,6 +33,7 @@ import {
   isTidelineError,
   nodeOfCopy,
   waitAtMost,
+  withMedian,
   type Clock,
   type GroupId,
   type NodeId,
@@ -52,7 +53,15 @@ import {
   type Membership,
   type PartitionLogOptions,
 } from '#storage';
-import { logServiceV1, meetingServiceV1, type Beat, type BeatAnswer, type LogCopy } from '#wire';
+import {
+  logServiceV1,
+  meetingServiceV1,
+  type Beat,
+  type BeatAnswer,
+  type LogCopy,
+  type ClusterDescriptionMessage,
+} from '#wire';
+import { recordIdleTime, refuseClockLeap, type LeapWitnesses } from './clock-leap.js';
 import { ClockWatch } from './clock-watch.js';
 import { KnownNodes } from './known-nodes.js';
 import { damagedLogProblems } from './damaged-logs.js';
@@ -110,7 +119,7 @@ export interface LogProcessOptions {
     | 'replaceAfter'
     | 'moveRate'
   > &
-    Partial<Pick<TidelineOptions, 'durability'>> & { readonly topics: readonly TopicSpec[] };
+    Partial<Pick<TidelineOptions, 'durability' | 'clockLeapMax'>> & { readonly topics: readonly TopicSpec[] };
   /** The data directory of a node that belongs to a cluster. */
   readonly directory: DataDirectory;
   /** The advertised addresses of this process's services, by name. */
@@ -182,7 +191,8 @@ export class LogProcess implements LogCopies, LogNodes {
     readonly environment: LogEnvironment,
     private readonly parts: LogProcessOptions,
   ) {
-    const { clock, scheduler, rng, ids, fs, transport } = environment;
+    const { scheduler, rng, ids, fs, transport } = environment;
+    const clock = withMedian(environment.clock, () => this.medianMs);
     const { options, addresses, openLog = openPartitionLog, scale = {} } = parts;
     this.directory = parts.directory;
     this.membership = parts.directory.membership!;
@@ -295,6 +305,7 @@ export class LogProcess implements LogCopies, LogNodes {
     this.local.recoveryService.provide(this.recovery);
     this.otherClusters = new OtherClusters(this, {
       ...environment,
+      clock,
       join: options.join.map(formatAddress),
       address: addresses['log'],
       sayError: parts.sayError ?? parts.say,
@@ -342,6 +353,7 @@ export class LogProcess implements LogCopies, LogNodes {
       },
     );
     this.disk.start();
+    if (options.clockLeapMax) await refuseClockLeap(this.leapWitnesses, options.clockLeapMax);
     this.openMetadata();
     await this.network.start({ host: options.bind, port: options.peerPort }, this.node);
     this.node.start();
@@ -349,6 +361,20 @@ export class LogProcess implements LogCopies, LogNodes {
     // This runs even if the peers are known, in order to detect a `join` option that names another cluster.
     void this.greetAll();
     this.discoverPeers();
+  }
+
+  private get leapWitnesses(): LeapWitnesses {
+    const { node, directory } = this;
+    return {
+      clockMs: node.wallClocks.wallMs(),
+      copies: directory.copies(),
+      openLog: ({ group, name }) => node.options.openLog(group, directory.groupDirectory(group, name), name),
+      medians: () => Promise.all(this.parts.options.join.map((address) => this.medianAt(formatAddress(address)))),
+    };
+  }
+
+  private async medianAt(address: string): Promise<number | undefined> {
+    return (await this.describeAt(address).catch(() => null))?.description?.medianMs;
   }
 
   /** Describes the cluster again. A description costs time for every group, so on a node with many, further changes share a later one. */
@@ -368,8 +394,14 @@ export class LogProcess implements LogCopies, LogNodes {
   private handleBeatAnswer({ logs, moveRateBytes }: BeatAnswer): void {
     this.node.moveBytesPerSecond = moveRateBytes;
     this.clocks.check();
+    recordIdleTime(this.node, this.parts.options.clockLeapMax ?? 0);
     this.leaders = new Map(logs.map(({ group, leader, term }) => [group, { node: leader, term }]));
     trimLogs(this.node, this.topics, new Map(logs.map(({ group, neededFrom }) => [group, neededFrom])));
+  }
+
+  /** The median of the cluster's clocks. A node that has just started may hear it from another node before it hears any clock. */
+  get medianMs(): number | null {
+    return this.node.wallClocks.clusterMs() ?? this.commandLog.medianMs;
   }
 
   /** The log as other modules of this process use it. */
@@ -455,7 +487,8 @@ export class LogProcess implements LogCopies, LogNodes {
   }
 
   private follow(group: Group): void {
-    const { clock, scheduler } = this.environment;
+    const { clock } = this.node;
+    const { scheduler } = this.environment;
     const { options, say, sayError = say, onDamage, onRefused, scale } = this.parts;
     const isFounder = this.membership.founders.has(this.directory.directoryId);
     const follower = new MetadataFollower({
@@ -535,25 +568,28 @@ export class LogProcess implements LogCopies, LogNodes {
   }
 
   private async greet(address: string): Promise<'known' | 'foreign' | 'silent'> {
-    const hello = { ...this.hello, service: 'log' };
     try {
-      const connection = await this.environment.transport.connect(address, hello, null, {
-        timeoutMs: GREET_TIMEOUT_MS,
-      });
-      try {
-        const { remote } = connection;
-        // A new node has no id yet.
-        if (remote.nodeId === NO_NODE) return 'silent';
-        // This node may be the only one that knows the peers' current addresses.
-        const { nodes } = await ask(connection, logServiceV1.describe, undefined, GREET_TIMEOUT_MS);
-        this.known.recordReported(nodes);
-        this.handleHello(remote);
-      } finally {
-        connection.close();
-      }
+      const { remote, description } = await this.describeAt(address);
+      if (description === null) return 'silent';
+      // This node may be the only one that knows the peers' current addresses.
+      this.known.recordReported(description.nodes);
+      this.handleHello(remote);
       return 'known';
     } catch (thrown) {
       return isTidelineError(thrown, 'cluster-mismatch') ? 'foreign' : 'silent';
+    }
+  }
+
+  /** The description is null if the node at the address is new, and has no id yet. */
+  private async describeAt(address: string): Promise<{ remote: Hello; description: ClusterDescriptionMessage | null }> {
+    const hello = { ...this.hello, service: 'log' };
+    const connection = await this.environment.transport.connect(address, hello, null, { timeoutMs: GREET_TIMEOUT_MS });
+    try {
+      const { remote } = connection;
+      if (remote.nodeId === NO_NODE) return { remote, description: null };
+      return { remote, description: await ask(connection, logServiceV1.describe, undefined, GREET_TIMEOUT_MS) };
+    } finally {
+      connection.close();
     }
   }
 

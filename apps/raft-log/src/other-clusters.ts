@@ -1,6 +1,6 @@
 import type { MetadataFollower } from '#cluster';
 import { originOf } from '#command-log';
-import { NO_NODE, isTidelineError, type Clock, type Scheduler } from '#kernel';
+import { NO_NODE, isTidelineError, logTimeNow, type Clock, type Scheduler } from '#kernel';
 import { ask, type Hello, type Transport } from '#net';
 import type { DataDirectory } from '#storage';
 import { meetingServiceV1, type Introduction } from '#wire';
@@ -77,7 +77,7 @@ export class OtherClusters {
     } = this;
     const { clusterId, nodeId } = directory.membership!;
     const members = [...(follower?.metadata.members.nodes.values() ?? [])].filter(({ state }) => state !== 'gone');
-    const since = members.find(({ id }) => id === nodeId)?.since ?? clock.wallMs();
+    const since = members.find(({ id }) => id === nodeId)?.since ?? logTimeNow(clock);
     const hasLeader = follower !== null && follower.parts.group.leader !== NO_NODE;
     const isAlone = clusterId !== originOf(clusterId) && join.length > 0 && members.length <= 1;
     return { clusterId, address, since, standing: !hasLeader ? 'leaderless' : isAlone ? 'alone' : 'established' };

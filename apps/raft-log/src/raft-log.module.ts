@@ -63,6 +63,7 @@ export class RaftLogModule {
                 series.observe(elapsedMs / 1000);
               },
             });
+            platform.followClocks(() => log.medianMs);
             if (options.app === 'standalone') platform.rejectPeers(() => log.rejectionOfStrangers);
             return log;
           },

@@ -5,6 +5,7 @@ import {
   asOffset,
   isTidelineError,
   systemClock,
+  logTimeNow,
   type Clock,
   type PartitionId,
 } from '#kernel';
@@ -93,7 +94,7 @@ export class SqlArchive implements Archive {
     entries: readonly ArchiveEntry[],
     refused: (entries: readonly RefusedEntry[]) => void = () => undefined,
   ): Promise<number> {
-    const archivedAt = this.#clock.wallMs();
+    const archivedAt = logTimeNow(this.#clock);
     const [first = [], ...others] = this.#transactionsOf(entries);
     const inserted =
       others.length === 0 ? this.#insert(first, archivedAt) : this.#writeAll([first, ...others], archivedAt);

@@ -3,35 +3,49 @@ import type { Beat, ClusterStatus } from '#wire';
 
 type WrongClock = NonNullable<Beat['wrongClock']>;
 
-const UNITS_MS = [3_600_000, 60_000, 1000];
+const UNITS_MS = [86_400_000, 3_600_000, 60_000, 1000];
+/** Log time corrects a difference in this many times its length. */
+const CORRECTION_FACTOR = 10;
 
-const rounded = (ms: number): string => {
+/** Returns a duration in the largest unit of which it has two or more, such as `25h` or `365d`. */
+export const roughDuration = (ms: number): string => {
   const unitMs = UNITS_MS.find((each) => ms >= 2 * each) ?? 1;
   return formatDurationMs(Math.round(ms / unitMs) * unitMs);
 };
 
 const distanceOf = ({ logTime, clockTime }: WrongClock): string =>
-  `${rounded(Math.abs(logTime - clockTime))} ${logTime > clockTime ? 'ahead of' : 'behind'}`;
+  `${roughDuration(Math.abs(logTime - clockTime))} ${logTime > clockTime ? 'ahead of' : 'behind'}`;
 
-const describeDifference = (distance: string, clock: string): string =>
-  `log time is ${distance} ${clock}. Times to live are kept, but times that are shown or given are off by as much; ` +
-  'set a wrong clock right, or else wait: the difference shrinks by one minute in ten';
+const describeDifference = (wrongClock: WrongClock, clocks: string): string => {
+  const aheadMs = wrongClock.logTime - wrongClock.clockTime;
+  const correction = `by one minute in ten, which takes ${roughDuration(CORRECTION_FACTOR * Math.abs(aheadMs))}`;
+  const ifClocksAreRight =
+    aheadMs > 0
+      ? 'Otherwise the cluster has run with a clock that was ahead, and streams and windows take punctual events for late ones. ' +
+        `Log time returns ${correction}. To set it back at once, run tideline backup, and then tideline restore --reset-time`
+      : 'Otherwise the cluster has started with a clock that was behind, or its machines were paused, and streams take punctual events for ones from the future. ' +
+        `Log time catches up ${correction}. It catches up at once if you stop all nodes and start them again, which shortens the running times to live by as much`;
+  return (
+    `log time is ${distanceOf(wrongClock)} ${clocks}. Times to live are kept, but times that are shown or given are off by as much. ` +
+    `If a clock is wrong, set it right. ${ifClocksAreRight}`
+  );
+};
 
 /** Says how far log time is from the clock of this machine, and what follows. */
 export const clockDifference = (wrongClock: WrongClock): string =>
-  describeDifference(distanceOf(wrongClock), 'the clock of this machine');
+  describeDifference(wrongClock, 'the clock of this machine');
 
 /** One problem for all nodes whose clocks differ from log time by as much. */
 export const clockProblems = (beats: ReadonlyMap<NodeId, Beat>): ClusterStatus['problems'][number][] => {
-  const nodes = new Map<string, NodeId[]>();
+  const byDistance = new Map<string, { readonly wrongClock: WrongClock; readonly ids: NodeId[] }>();
   for (const [id, { wrongClock }] of beats) {
     if (wrongClock === null) continue;
     const distance = distanceOf(wrongClock);
-    nodes.set(distance, [...(nodes.get(distance) ?? []), id]);
+    byDistance.set(distance, { wrongClock, ids: [...(byDistance.get(distance)?.ids ?? []), id] });
   }
-  return [...nodes].map(([distance, ids]) => {
+  return [...byDistance.values()].map(({ wrongClock, ids }) => {
     const last = ids.pop()!;
     const clocks = ids.length === 0 ? `the clock of node ${last}` : `the clocks of nodes ${ids.join(', ')} and ${last}`;
-    return { code: 'wrong-clock', detail: describeDifference(distance, clocks) };
+    return { code: 'wrong-clock', detail: describeDifference(wrongClock, clocks) };
   });
 };

@@ -46,7 +46,7 @@ interface KnownOfCluster {
   readonly regions: ClusterStatus['regions'];
   /** The members that came with an older copy of their data directory. A founder among them may have no record yet. */
   readonly refused: ReadonlySet<NodeId>;
-  readonly wallMs: number;
+  readonly nowMs: number;
 }
 
 /** The status of the cluster, by the committed metadata and by what the nodes have reported. Pure. */
@@ -58,7 +58,7 @@ export const clusterStatus = ({
   needs,
   regions,
   refused,
-  wallMs,
+  nowMs,
 }: KnownOfCluster): ClusterStatus => {
   const { members } = metadata;
   const beats = reports.beats(members);
@@ -127,11 +127,11 @@ export const clusterStatus = ({
       ...[...refused].map(outdatedProblem),
       ...nodes
         .filter(({ id, state }) => state === 'away' && !refused.has(id))
-        .map((away) => awayProblem(away, metadata, wallMs)),
+        .map((away) => awayProblem(away, metadata, nowMs)),
       ...noLeaderProblems(partitions, beats, { names: places, members }),
-      ...missingCopyProblems(metadata, lostNodes(members, wallMs)),
+      ...missingCopyProblems(metadata, lostNodes(members, nowMs)),
       ...farVoterProblems(metadata),
-      ...lackedSplitProblems(metadata, reports, wallMs),
+      ...lackedSplitProblems(metadata, reports, nowMs),
       ...[...beats].flatMap(([id, beat]) => problemsOf(id, beat, places)),
       ...reportedProblems(beats),
       ...unsentProblems({ metadata, beats }),
@@ -246,7 +246,7 @@ const outdatedProblem = (id: NodeId): Problem => ({
     `Put its newest disk back, or start it with an empty data directory, and then: tideline cluster replace ${id}`,
 });
 
-const awayProblem = (node: NodeRecord, metadata: ClusterMetadata, wallMs: number): Problem => {
+const awayProblem = (node: NodeRecord, metadata: ClusterMetadata, nowMs: number): Problem => {
   const { id, directory, since, leaving } = node;
   const code = 'node-away';
   const successor = [...metadata.members.nodes.values()].find(
@@ -260,7 +260,7 @@ const awayProblem = (node: NodeRecord, metadata: ClusterMetadata, wallMs: number
   if (directory === '') return { code, detail: `node ${id} has not been heard from yet: start it` };
   const { replaceAfterMs } = metadata.members.cluster;
   const hasCopies = [...metadata.places.values()].some(({ voters }) => voters.map(nodeOfCopy).includes(id));
-  const minutes = Math.ceil((since + replaceAfterMs - wallMs) / 60_000);
+  const minutes = Math.ceil((since + replaceAfterMs - nowMs) / 60_000);
   const replace = `tideline cluster replace ${id}`;
   let copies = `others get its replicas in ${minutes} ${minutes === 1 ? 'minute' : 'minutes'}; at once: ${replace}`;
   if (!hasCopies) copies = `others have its replicas; if it will not come back: ${replace}`;

@@ -1,4 +1,4 @@
-export { clockDifference } from './clock-difference.js';
+export { clockDifference, roughDuration } from './clock-difference.js';
 export { removedNode } from './departures.js';
 export { logCopiesOf } from './reports.js';
 export { trimLogs } from './log-needs.js';

@@ -79,7 +79,7 @@ describe('node records', () => {
     decide(newcomers: readonly Newcomer[] = []): NodeRecord[] {
       const { members, reports, nowMs } = this;
       const wallMs = WALL_MS + nowMs;
-      const records = decideMembers({ members, configured: VOTERS, reports }, { newcomers, wallMs });
+      const records = decideMembers({ members, configured: VOTERS, reports }, { newcomers, nowMs: wallMs });
       for (const record of records) members.applyRecord(nodeKey(record.id), Buffer.from(JSON.stringify(record)));
       return records;
     }

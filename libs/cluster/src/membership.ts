@@ -89,7 +89,7 @@ export interface MembersNow {
 /** Records of the nodes that are new, changed, away or back; none if the metadata is up to date. */
 export const decideMembers = (
   { members, configured, reports }: MembersNow,
-  { newcomers, wallMs }: { readonly newcomers: readonly Newcomer[]; readonly wallMs: number },
+  { newcomers, nowMs }: { readonly newcomers: readonly Newcomer[]; readonly nowMs: number },
 ): NodeRecord[] => {
   const { nodes } = members;
   const decided = new Map<NodeId, NodeRecord>();
@@ -104,23 +104,23 @@ export const decideMembers = (
     if (known?.state === 'gone') continue;
     const leaving = known?.leaving ?? null;
     const state = leaving === null ? 'up' : 'draining';
-    const since = known?.state === state ? known.since : wallMs;
+    const since = known?.state === state ? known.since : nowMs;
     decided.set(id, { id, directory, addresses, region, zone, holds, state, leaving, since, program });
   }
   for (const known of members.withConfigured(configured)) {
     const { id } = known;
     if (decided.has(id) || known.state === 'gone' || !reports.isAway(known.directory)) continue;
-    decided.set(id, { ...known, state: 'away', since: known.state === 'away' ? known.since : wallMs });
+    decided.set(id, { ...known, state: 'away', since: known.state === 'away' ? known.since : nowMs });
   }
   return [...decided.values()].filter((record) => !isDeepStrictEqual(record, nodes.get(record.id)));
 };
 
 /** Removed nodes and those away for too long. While half of a region is away, the network is at fault and none of them is lost. */
-export const lostNodes = ({ nodes, cluster }: Members, wallMs: number): ReadonlySet<NodeId> => {
+export const lostNodes = ({ nodes, cluster }: Members, nowMs: number): ReadonlySet<NodeId> => {
   const left = [...nodes.values()].filter(({ state }) => state !== 'gone');
   const regions = cluster.home === null ? [null] : [...new Set(left.map(({ region }) => region))];
   const isLost = ({ since }: NodeRecord): boolean =>
-    cluster.replaceAfterMs > 0 && wallMs - since >= cluster.replaceAfterMs;
+    cluster.replaceAfterMs > 0 && nowMs - since >= cluster.replaceAfterMs;
   const lost = regions.flatMap((name) => {
     const near = left.filter(({ region }) => name === null || region === name);
     const away = near.filter(({ state }) => state === 'away');

@@ -5,6 +5,8 @@ import {
   TidelineError,
   asOffset,
   waitAtMost,
+  logTimeNow,
+  asLogTime,
   type ConfiguredTopicChanges,
   type GroupId,
   type LogTime,
@@ -43,7 +45,15 @@ import { ownProblemsOf } from './node-problems.js';
 import { publicationChanges, topicsSentBy } from './published-topics.js';
 import { NodeRequests, type NodesLeader } from './node-requests.js';
 import { Mover, type LogNodes } from './moves.js';
-import { LEVEL_KEY, placeKey, recordOf, recordOfCluster, recordOfNode, type ClusterRecord } from './records.js';
+import {
+  LEVEL_KEY,
+  placeKey,
+  recordOf,
+  recordOfCluster,
+  recordOfNode,
+  type ClusterRecord,
+  type TopicEntry,
+} from './records.js';
 import { regionLossRecords, revivals } from './recovery.js';
 import { ReportedCopies } from './reports.js';
 import { checkRegions, decideHome, regionStatuses } from './regions.js';
@@ -183,7 +193,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
       return;
     }
     this.isAppending = true;
-    group.append(encodeBatch(records, { createTime: clock.wallMs() }), {}, (error, appended) => {
+    group.append(encodeBatch(records, { createTime: logTimeNow(clock) }), {}, (error, appended) => {
       this.isAppending = false;
       done(error, appended?.lastOffset ?? NO_OFFSET);
       this.next();
@@ -294,7 +304,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
       if (partitions === undefined) return [];
       const now = {
         ...this.nodesNow,
-        wallMs: parts.clock.wallMs(),
+        nowMs: logTimeNow(parts.clock),
         pauseMs: this.options.splits?.pauseMs ?? OLD_COUNT_MS,
       };
       const records = decideSplit(topic, { partitions, unordered }, now);
@@ -308,9 +318,15 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
       split();
       const topic = metadata.topicOf(group)!;
       if (changes.compact && !topic.compact) checkConversionRoom(topic, this.nodesNow.beats);
-      return isTrial ? [] : alterTopic(group, changes, metadata, parts.clock.wallMs());
+      return isTrial ? [] : alterTopic(group, changes, metadata, this.logTimeOf(topic));
     });
     if (partitions !== undefined && !isTrial) await this.commit(split);
+  }
+
+  /** Returns the least log time of the topic's partitions, as far as this node has them. They can be ahead of the clocks. */
+  private logTimeOf({ partitions }: TopicEntry): LogTime {
+    const { node, clock } = this.parts;
+    return asLogTime(Math.min(...partitions.map((id) => node.group(id)?.currentLogTime ?? logTimeNow(clock))));
   }
 
   get nodesNow(): NodesNow {
@@ -425,7 +441,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
         rttMs: (id) => node.peerRttMs(id),
       }),
       refused: new Set(members.filter(({ id, state }) => state !== 'gone' && refused.has(id)).map(({ id }) => id)),
-      wallMs: clock.wallMs(),
+      nowMs: logTimeNow(clock),
     });
   }
 
@@ -468,7 +484,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
   giveUp(wish: { readonly nodes: readonly NodeId[]; readonly home: string }): Promise<void> {
     return this.commit(() => {
       const { configuration } = this.parts.group;
-      const now = { configuration, settings: this.settingsNow, wallMs: this.parts.clock.wallMs() };
+      const now = { configuration, settings: this.settingsNow, nowMs: logTimeNow(this.parts.clock) };
       return regionLossRecords(this.metadata, { ...wish, ...now });
     });
   }
@@ -498,7 +514,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
   }
 
   decideNodes(newcomers: readonly Newcomer[] = []): RecordInput[] {
-    return decideMembers(this.membersNow, { newcomers, wallMs: this.parts.clock.wallMs() }).map(recordOfNode);
+    return decideMembers(this.membersNow, { newcomers, nowMs: logTimeNow(this.parts.clock) }).map(recordOfNode);
   }
 
   /**
@@ -560,7 +576,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
   }
 
   private get movesNow() {
-    return { metadata: this.metadata, reports: this.leading().reports, wallMs: this.parts.clock.wallMs() };
+    return { metadata: this.metadata, reports: this.leading().reports, nowMs: logTimeNow(this.parts.clock) };
   }
 
   private upkeepCommand(): Command | null {
@@ -585,7 +601,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     if (nodes.length > 0) return nodes;
     const revived = isSettled ? [] : revivals(metadata, new ReportedCopies(state.reports.beats(metadata.members)));
     if (revived.length > 0) return revived.map(([id, place]) => recordOf(placeKey(id), place));
-    const late = lateTtlChanges(metadata, clock.wallMs());
+    const late = lateTtlChanges(metadata, logTimeNow(clock));
     if (late.length > 0) return late.map(recordOfTopic);
     const marked = publicationChanges(this.nodesNow);
     if (marked.length > 0) return marked.map(recordOfTopic);
@@ -598,7 +614,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     const emptied =
       places.length > 0 ? [] : emptiedNodes(this.nodesNow, [...configuration.voters, ...configuration.outgoing]);
     if (places.length === 0 && emptied.length === 0) {
-      const lost = lostNodes(metadata.members, clock.wallMs());
+      const lost = lostNodes(metadata.members, logTimeNow(clock));
       const { nodes: all, cluster } = metadata.members;
       const target = decideMetadataMembers({ configuration, nodes: all, home: cluster.home, lost });
       // A change that is rejected now is proposed again in a second.

@@ -134,7 +134,7 @@ export interface LogNodes {
 interface MovesNow {
   readonly metadata: ClusterMetadata;
   readonly reports: Reports;
-  readonly wallMs: number;
+  readonly nowMs: number;
 }
 
 /** A node gets more leaderships only after it has been up for this long. */
@@ -152,10 +152,10 @@ export class Mover {
 
   /** Returns the places to be recorded, and sends the partitions' leaders their steps. A rejected step is sent again later. */
   decide(now: MovesNow): ReadonlyMap<GroupId, Place> {
-    const { metadata, reports, wallMs } = now;
+    const { metadata, reports, nowMs } = now;
     const beats = reports.beats(metadata.members);
     const copies = new ReportedCopies(beats);
-    const lost = lostNodes(metadata.members, wallMs);
+    const lost = lostNodes(metadata.members, nowMs);
     const { nodes } = metadata.members;
     // A node without views relies on the partition's hosts without logs.
     const viewFor = (node: NodeId, { group, topic, place }: Partition): ViewCopy | undefined => {
@@ -206,9 +206,9 @@ export class Mover {
   }
 
   /** Hands leaderships over from nodes that have more than their share. */
-  spreadLeaders({ metadata, reports, wallMs }: MovesNow): void {
-    if (this.asked.size > 0 || Math.abs(wallMs - this.spreadAtMs) < SPREAD_EVERY_MS) return;
-    this.spreadAtMs = wallMs;
+  spreadLeaders({ metadata, reports, nowMs }: MovesNow): void {
+    if (this.asked.size > 0 || Math.abs(nowMs - this.spreadAtMs) < SPREAD_EVERY_MS) return;
+    this.spreadAtMs = nowMs;
     const beats = reports.beats(metadata.members);
     const nodes = [...metadata.members.nodes.values()].filter(
       ({ id, state }) => state === 'up' && beats.has(id) && !beats.get(id)!.isStopping,

@@ -1,4 +1,4 @@
-import { TidelineError, pause, type NodeId } from '#kernel';
+import { TidelineError, pause, logTimeNow, type NodeId } from '#kernel';
 import type { Admission, Newcomer, RecordInput, StopVerdict } from '#wire';
 import { decideNodeChange, removedNode, type NodesNow, type NodeWish } from './departures.js';
 import type { MetadataParts } from './hosted-copies.js';
@@ -42,7 +42,7 @@ export class NodeRequests {
       const node = decideNodeChange(id, wish, { metadata, beats });
       if (node === null) return [];
       const isSameState = node.state === metadata.members.nodes.get(id)!.state;
-      return [recordOfNode(isSameState ? node : { ...node, since: clock.wallMs() })];
+      return [recordOfNode(isSameState ? node : { ...node, since: logTimeNow(clock) })];
     });
   }
 
@@ -105,7 +105,7 @@ export class NodeRequests {
       const running = predecessors.find(({ id }) => !silent.includes(id));
       if (running !== undefined) throw addressTaken(running);
       for (const node of predecessors) reports.expire(node.directory);
-      const nowMs = this.parts.clock.wallMs();
+      const nowMs = logTimeNow(this.parts.clock);
       const removed = predecessors.map((node) =>
         recordOfNode({ ...node, state: 'away', leaving: 'removed', since: node.state === 'away' ? node.since : nowMs }),
       );

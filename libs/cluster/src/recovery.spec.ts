@@ -23,7 +23,7 @@ const GROUP = asGroupId(1);
 const ids = (...nodes: number[]): NodeId[] => nodes.map(asNodeId);
 const far = (node: number, added = 1): NodeId => copyName(asNodeId(node), added);
 
-const LED_ELSEWHERE = { configuration: { voters: ids(9), outgoing: [], learners: [] }, wallMs: 7 };
+const LED_ELSEWHERE = { configuration: { voters: ids(9), outgoing: [], learners: [] }, nowMs: 7 };
 
 /** Metadata that records are appended to, each batch at the next hundred offsets. */
 class Cluster {

@@ -59,14 +59,14 @@ export const regionLossRecords = (
     home,
     configuration,
     settings,
-    wallMs,
+    nowMs,
   }: {
     readonly nodes: readonly NodeId[];
     readonly home: string;
     /** The voters of the metadata. */
     readonly configuration: Configuration;
     readonly settings: ClusterRecord;
-    readonly wallMs: number;
+    readonly nowMs: number;
   },
 ): RecordInput[] => {
   // This stops a leader in the lost region that has come back from declaring itself lost.
@@ -86,7 +86,7 @@ export const regionLossRecords = (
   });
   return [
     ...(members.level < LEVEL_OF.recovery ? [recordOf(LEVEL_KEY, { level: LEVEL_OF.recovery })] : []),
-    ...lost.map((node) => recordOf(nodeKey(node.id), { ...node, state: 'gone', leaving: 'lost', since: wallMs })),
+    ...lost.map((node) => recordOf(nodeKey(node.id), { ...node, state: 'gone', leaving: 'lost', since: nowMs })),
     recordOfCluster({ ...settings, home }),
     ...moved.map(recordOfTopic),
   ];

@@ -28,7 +28,7 @@ export const standbysOf = (group: GroupId, { places, members }: ClusterMetadata)
 export const lackedSplitProblems = (
   metadata: ClusterMetadata,
   reports: Reports,
-  wallMs: number,
+  nowMs: number,
 ): ClusterStatus['problems'] => {
   if (metadata.members.level < LEVEL_OF.splitRegions) return [];
   const counts = new Map<NodeId, ReadonlyMap<GroupId, number>>();
@@ -40,7 +40,7 @@ export const lackedSplitProblems = (
   const lacked = new Map<string, Set<string>>();
   for (const { group, topic } of metadata.partitions) {
     const split = topic.splits?.at(-1);
-    if (split === undefined || wallMs - split.atMs < NEXT_BEAT_MS) continue;
+    if (split === undefined || nowMs - split.atMs < NEXT_BEAT_MS) continue;
     const standbys = standbysOf(group, metadata);
     for (const { region } of standbys) {
       const reported = standbys.flatMap((node) => (node.region === region ? (countOn(node, group) ?? []) : []));

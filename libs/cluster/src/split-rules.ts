@@ -34,7 +34,7 @@ export interface SplitContext {
   readonly metadata: ClusterMetadata;
   /** The last beats of the nodes that are up. */
   readonly beats: ReadonlyMap<NodeId, Beat>;
-  readonly wallMs: number;
+  readonly nowMs: number;
   /** The least time between two splits of a topic. */
   readonly pauseMs: number;
 }
@@ -107,8 +107,8 @@ const checkCount = ({ name, partitions: { length } }: TopicEntry, count: number,
   throw refusal(`topic ${name} has ${length} partitions and ${rule}: ${way}${copy}`, { nearest });
 };
 
-const checkPause = ({ name, splits, isSettling }: TopicEntry, { wallMs, pauseMs }: SplitContext): void => {
-  const leftMs = (splits?.at(-1)?.atMs ?? -Infinity) + pauseMs - wallMs;
+const checkPause = ({ name, splits, isSettling }: TopicEntry, { nowMs, pauseMs }: SplitContext): void => {
+  const leftMs = (splits?.at(-1)?.atMs ?? -Infinity) + pauseMs - nowMs;
   if (leftMs > 0) {
     const left = formatDurationMs(Math.ceil(leftMs / 1000) * 1000);
     throw refusal(

@@ -4,6 +4,7 @@ import {
   childrenOf,
   nodeOfCopy,
   pause,
+  logTimeNow,
   type Clock,
   type GroupId,
   type NodeId,
@@ -216,7 +217,7 @@ export class Splitter {
       if (latest?.growth === undefined || latest.partitions.length !== counts.from) return [];
       const { growth, ...rest } = latest;
       const { level } = metadata.members;
-      const split = { ...counts, fences, atMs: clock.wallMs(), keys: growth.keys };
+      const split = { ...counts, fences, atMs: logTimeNow(clock), keys: growth.keys };
       const splits = [...(rest.splits ?? []), level >= LEVEL_OF.splitTargets ? { ...split, level } : split];
       return [recordOfTopic({ ...rest, partitions: groups, splits, isSettling: true })];
     });

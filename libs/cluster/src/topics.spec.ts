@@ -37,7 +37,7 @@ const start = (level: number = LEVEL_OF.kafkaTopics) => {
     needs: new Map(),
     regions: [],
     refused: new Set([]),
-    wallMs: 0,
+    nowMs: 0,
   };
   return {
     apply,
@@ -159,7 +159,7 @@ describe('a bound topic', () => {
     create({ name: 'a', intake: 'postgres' });
     create({ name: INTAKE_TOPIC });
     const split = (name: string) =>
-      decideSplit(topic(name)!, { partitions: 2 }, { metadata, beats: new Map(), wallMs: 0, pauseMs: 0 });
+      decideSplit(topic(name)!, { partitions: 2 }, { metadata, beats: new Map(), nowMs: 0, pauseMs: 0 });
     expect(() => split('a')).toThrow('cannot gain partitions: it follows PostgreSQL');
     expect(() => split(INTAKE_TOPIC)).toThrow('it belongs to the system');
     apply(bindTopic(FIRST, null, metadata));

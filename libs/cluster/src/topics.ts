@@ -212,7 +212,7 @@ export const alterTopic = (
   group: GroupId,
   { copies, retention, regions, spread, reads, expiredTo, compact, configs: configChanges }: ConfiguredTopicChanges,
   metadata: ClusterMetadata,
-  wallMs: number,
+  nowMs: number,
 ): readonly RecordInput[] => {
   const topic = metadata.topicOf(group);
   if (topic === undefined) throw new TidelineError('unknown-topic', 'the topic is deleted');
@@ -250,12 +250,12 @@ export const alterTopic = (
   // A retention that comes with configs follows from them.
   const altered =
     retention && configChanges
-      ? withTtlOfConfigs(given, { before: topic, level: metadata.members.level, wallMs })
+      ? withTtlOfConfigs(given, { before: topic, level: metadata.members.level, nowMs })
       : given;
   if (settings.expiredTo === before.expiredTo) return [recordOfTopic(altered)];
   if (expiredTo) checkExpiryTarget(topic.name, expiredTo, metadata);
   const { expiredTo: _expiredTo, expiredSince: _expiredSince, ...rest } = altered;
-  return [recordOfTopic({ ...rest, ...(expiredTo && { expiredTo, expiredSince: wallMs }) })];
+  return [recordOfTopic({ ...rest, ...(expiredTo && { expiredTo, expiredSince: nowMs }) })];
 };
 
 /** `group` is the first partition of the topic, and null unbinds it. Errors: `unknown-topic`, `bad-request`, `unsupported-version`, `not-ready`. */

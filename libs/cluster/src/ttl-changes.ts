@@ -23,13 +23,13 @@ export const checkBoundTtl = (topic: TopicEntry): void => {
 /** Returns the altered topic with the TTL that its configs ask for, if the cluster has the level for that. */
 export const withTtlOfConfigs = (
   topic: TopicEntry,
-  { before, level, wallMs }: { readonly before: TopicEntry; readonly level: number; readonly wallMs: number },
+  { before, level, nowMs }: { readonly before: TopicEntry; readonly level: number; readonly nowMs: number },
 ): TopicEntry => {
   const { view, ttlChange: last } = topic;
   const defaultTtlMs = orNull(wantedTtlMs(topic));
   if (level < LEVEL_OF.changedTtl || defaultTtlMs === view.defaultTtlMs) return topic;
   const ttlChange = {
-    atMs: Math.max(Math.floor(wallMs), (last?.atMs ?? 0) + 1),
+    atMs: Math.max(Math.floor(nowMs), (last?.atMs ?? 0) + 1),
     firstMs: last === undefined ? view.defaultTtlMs : last.firstMs,
     formerMs: orNull(Math.max(view.defaultTtlMs ?? Infinity, historyMsOf(before))),
   };
@@ -40,9 +40,9 @@ export const withTtlOfConfigs = (
  * Returns the topics whose configs were changed before the cluster had the level, each with its new TTL. A raised retention then made the
  * history as long. Without that sign, a client has only written back the policy that it was told.
  */
-export const lateTtlChanges = ({ topics, members: { level } }: ClusterMetadata, wallMs: number): TopicEntry[] =>
+export const lateTtlChanges = ({ topics, members: { level } }: ClusterMetadata, nowMs: number): TopicEntry[] =>
   [...topics.values()].flatMap((before) => {
     const isMeant = wantedTtlMs(before) <= Math.max(before.view.defaultTtlMs ?? Infinity, historyMsOf(before));
-    const topic = isMeant ? withTtlOfConfigs(before, { before, level, wallMs }) : before;
+    const topic = isMeant ? withTtlOfConfigs(before, { before, level, nowMs }) : before;
     return topic === before ? [] : [topic];
   });

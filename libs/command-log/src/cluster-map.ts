@@ -16,6 +16,7 @@ import {
   type Scheduler,
   randomBelow,
   spansRegions,
+  type Clock,
 } from '#kernel';
 import type { DeadlineWheel } from '#net';
 import { BehaviorSubject, type Observable } from 'rxjs';
@@ -148,10 +149,13 @@ export class ClusterMap {
   private stopPolling: (() => void) | null = null;
   private closed = false;
   private known: ClusterDescription = NO_CLUSTER;
+  /** The lead of the median of the cluster's clocks over this process's monotonic clock; null until a node has told it. */
+  private medianLeadMs: number | null = null;
 
   constructor(
     private readonly options: {
       readonly directory: LogNodeDirectory;
+      readonly clock: Clock;
       readonly scheduler: Scheduler;
       readonly rng: Rng;
       readonly deadlines: DeadlineWheel;
@@ -172,6 +176,17 @@ export class ClusterMap {
 
   get topics(): readonly LogTopic[] {
     return this.topicSubject.value;
+  }
+
+  /** The median of the cluster's clocks, as the last descriptions have told it; null if none has. */
+  get medianMs(): number | null {
+    return this.medianLeadMs === null ? null : this.medianLeadMs + this.options.clock.monotonicMs();
+  }
+
+  /** The node has read its clock between the question and the answer, so the estimate moves only as far as it is outside of those bounds. */
+  private learnMedian(medianMs: number, askedAtMs: number): void {
+    const leadMsMin = medianMs - this.options.clock.monotonicMs();
+    this.medianLeadMs = Math.max(leadMsMin, Math.min(this.medianLeadMs ?? leadMsMin, medianMs - askedAtMs));
   }
 
   private readonly poll = (): void => {
@@ -286,7 +301,7 @@ export class ClusterMap {
   }
 
   /** Takes the topics from the leader of the metadata. The nodes stay as this process sees them. */
-  learnTopics(description: ClusterDescription): void {
+  learnTopics({ medianMs: _medianMs, ...description }: ClusterDescription): void {
     this.learn(this.known === NO_CLUSTER ? description : withMetadataOf(this.known, description));
   }
 
@@ -306,9 +321,11 @@ export class ClusterMap {
   describe(node: LogNode, timeoutMs = this.options.describeTimeoutMs): Promise<ClusterDescription | null> {
     return new Promise((resolve) => {
       const cancel = this.options.deadlines.after(timeoutMs, () => resolve(null));
+      const askedAtMs = this.options.clock.monotonicMs();
       node.describe().then(
-        (description) => {
+        ({ medianMs, ...description }) => {
           cancel();
+          if (medianMs !== undefined) this.learnMedian(medianMs, askedAtMs);
           resolve(description);
         },
         () => {

@@ -1,4 +1,13 @@
-import { LEVEL_OF, TidelineError, hasHashedKeys, newCountIn, repartitioned, type Clock, type GroupId } from '#kernel';
+import {
+  LEVEL_OF,
+  TidelineError,
+  hasHashedKeys,
+  newCountIn,
+  repartitioned,
+  logTimeNow,
+  type Clock,
+  type GroupId,
+} from '#kernel';
 import {
   batchSequence,
   batchSessionHigh,
@@ -61,7 +70,8 @@ export class LeaderAppends {
   private countFor(batch: Buffer, topic: LogTopic, partition: number, placing: AppendOptions): number {
     const { partitions: madeBy = topic.partitions, keepsPartition = false } = placing;
     if (keepsPartition && !hasHashedKeys(topic)) return topic.partitions;
-    const isStale = madeBy < topic.partitions || hasMisplacedKeys(batch, topic, partition, this.parts.clock.wallMs());
+    const isStale =
+      madeBy < topic.partitions || hasMisplacedKeys(batch, topic, partition, logTimeNow(this.parts.clock));
     return isStale ? ONLY_AS_REPEAT : topic.partitions;
   }
 

@@ -8,6 +8,7 @@ import {
   systemScheduler,
   isTidelineError,
   toTidelineError,
+  withMedian,
   type Clock,
   type GroupId,
   type LogTime,
@@ -191,7 +192,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
   };
 
   constructor(options: RoutingCommandLogOptions) {
-    this.clock = options.clock ?? systemClock;
+    this.clock = withMedian(options.clock ?? systemClock, () => this.medianMs);
     this.scheduler = options.scheduler ?? systemScheduler;
     this.rng = options.rng;
     this.timeoutMs = options.timeoutMs ?? APPEND_TIMEOUT_MS;
@@ -200,6 +201,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
     this.deadlines = new DeadlineWheel(this.clock, this.scheduler);
     this.map = new ClusterMap({
       directory: options.directory,
+      clock: this.clock,
       scheduler: this.scheduler,
       rng: this.rng,
       deadlines: this.deadlines,
@@ -217,6 +219,11 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
       describe: () => this.controller.describe(),
     });
     this.appends = new LeaderAppends({ map: this.map, calls: this.calls, clock: this.clock });
+  }
+
+  /** The median of the cluster's clocks; null until a node has told it. */
+  get medianMs(): number | null {
+    return this.map.medianMs;
   }
 
   get changes(): Observable<ClusterDescription> {

@@ -8,6 +8,7 @@ import {
   asOffset,
   asTerm,
   partitionOf,
+  logTimeNow,
   type Clock,
   type Offset,
 } from '#kernel';
@@ -132,7 +133,7 @@ export class CommittedRecords {
     let begin = 0;
     const builder = new BatchBuilder(() => cursor.timestamp, BATCH_HEADER_BYTES, made);
     // Log time never decreases, so a time ahead of the clock would expire other entries early.
-    const latest = Math.max(this.logTime, this.clock.wallMs());
+    const latest = Math.max(this.logTime, logTimeNow(this.clock));
     const finish = (): void => {
       if (builder.recordCount > 0) this.stamp(builder.finish(), begin);
     };

@@ -13,12 +13,12 @@ import {
 } from '#command-log';
 import {
   TidelineError,
-  asLogTime,
   asOffset,
   isTidelineError,
   retryDelayMs,
   pause,
   toTidelineError,
+  logTimeNow,
   type LogTime,
   type Offset,
 } from '#kernel';
@@ -236,7 +236,7 @@ export class KafkaCommandLog implements CommandLog {
     const gate = new BarrierGate({
       ...this.options,
       deadlines: this.deadlines,
-      ask: async () => ({ offset: asOffset(await this.offsets.end(target)), time: asLogTime(clock.wallMs()) }),
+      ask: async () => ({ offset: asOffset(await this.offsets.end(target)), time: logTimeNow(clock) }),
       retryAfterMs: ({ retriable }, attempt) =>
         retriable && !this.isClosed ? retryDelayMs(attempt, { minMs: 20, maxMs: 200 }) : null,
     });

@@ -1,6 +1,6 @@
 import type { TailChunk } from '#command-log';
 import type { ResponseOf, fetch } from '#kafka';
-import { TidelineError, asOffset, retryDelayMs, type Clock, type Offset, type Scheduler } from '#kernel';
+import { TidelineError, asOffset, retryDelayMs, logTimeNow, type Clock, type Offset, type Scheduler } from '#kernel';
 import type { Subscriber } from 'rxjs';
 import { CommittedRecords, kafkaOffsetOf } from './committed-records.js';
 import type { KafkaTopic } from './topics.js';
@@ -83,7 +83,7 @@ export class PartitionTail {
     this.leaderEpoch = request.leaderEpoch;
     this.creditBytes = request.creditBytes;
     this.passesGaps = request.passesGaps;
-    this.lastResponseAtMs = request.heardAtMs ?? clock.wallMs();
+    this.lastResponseAtMs = request.heardAtMs ?? logTimeNow(clock);
     this.records = new CommittedRecords(clock, this.topic, this.partition);
     subscriber.add(() => this.cancelPause?.());
   }
@@ -109,7 +109,7 @@ export class PartitionTail {
   async take(answer: PartitionAnswer): Promise<void> {
     const { external, name } = this.topic.logTopic;
     const end = asOffset(answer.lastStableOffset);
-    const nowMs = this.owner.options.clock.wallMs();
+    const nowMs = logTimeNow(this.owner.options.clock);
     const silentMsMax = Math.max(external?.snapshotAgeMsMax ?? Infinity, this.isBehind ? LOAD_SILENCE_MS_MIN : 0);
     if (nowMs - this.lastResponseAtMs > silentMsMax) this.doubtfulTo = end;
     this.hiddenRecords = Math.max(0, answer.highWatermark - answer.lastStableOffset);

@@ -1,5 +1,5 @@
 import type { DynamicModule } from '@nestjs/common';
-import type { TidelineError } from '#kernel';
+import { withMedian, type TidelineError } from '#kernel';
 import type { Transport } from '#net';
 import { ConnectionLimits } from './connection-limits.js';
 import { createHttpEdge, type HttpEdge } from './http/http-adapter.js';
@@ -33,6 +33,8 @@ export interface Platform {
   peerTransport(): Transport;
   /** Rejects connections from other nodes while `rejection` returns an error. It applies only if nodes do not authenticate. */
   rejectPeers(rejection: Rejection): void;
+  /** Tells `machine.clock` where it finds the median of the cluster's clocks. The part that connects the process to the log calls it. */
+  followClocks(medianMs: () => number | null): void;
 }
 
 /** A server process passes its own logger and metrics. The defaults suit a node inside another program. @throws TidelineError `bad-option` */
@@ -48,7 +50,8 @@ export const openPlatform = (
 ): Platform => {
   const { tlsCert: cert, tlsKey: key, peerCa: ca } = options;
   const tls = cert === null || key === null ? null : new TlsFiles({ cert, key, ca }, (message) => logger.log(message));
-  const machine = { ...given, clock };
+  let medianOfClocks = (): number | null => null;
+  const machine = { ...given, clock: withMedian(clock, () => medianOfClocks()) };
   let rejectionOfPeers: Rejection = () => null;
   const platform: Platform = {
     options,
@@ -72,6 +75,9 @@ export const openPlatform = (
     },
     rejectPeers: (rejection) => {
       rejectionOfPeers = rejection;
+    },
+    followClocks: (medianMs) => {
+      medianOfClocks = medianMs;
     },
   };
   return platform;

@@ -5,6 +5,7 @@ import {
   assert,
   nodeOfCopy,
   randomBelow,
+  withMedian,
   type Clock,
   type GroupId,
   type NodeId,
@@ -116,8 +117,13 @@ interface Peer {
   probeRound: number;
   probeSentAt: number;
   rttMs: number | null;
+  /** When the network last took a frame for the peer, by the monotonic clock of the last tick. */
+  postedAtMs: number;
 }
 
+/** A voter of the metadata sends its clock at least this often to every other log node. */
+const CLOCK_EVERY_MS = 1000;
+const NO_VOTERS: readonly NodeId[] = [];
 /** An unanswered probe is abandoned after this time. */
 const PROBE_TIMEOUT_MS = 5000;
 
@@ -144,6 +150,7 @@ export class ReplicaNode {
   private readonly repairs = new Map<GroupId, DamagedCopy>();
   private readonly openedListeners = new Set<(group: Group) => void>();
   private readonly peers = new Map<NodeId, Peer>();
+  /** The machine's clock, with the median of the cluster's. */
   readonly clock: Clock;
   readonly rng: Rng;
   readonly limits: ReplicaLimits;
@@ -173,17 +180,18 @@ export class ReplicaNode {
   /** Null if logs are not scrubbed. */
   readonly scrub: LogScrub | null;
   private closed = false;
+  private tickedAtMs = 0;
   private readonly flush = (): void => this.endTurn();
 
   constructor(readonly options: ReplicaNodeOptions) {
     const { nodeId, clock, scheduler, rng, disk = null, electionTimeoutMs = ELECTION_TIMEOUT_MS, scrub } = options;
     const ticks = (ms: number): number => Math.max(1, Math.round(ms / (options.tickMs ?? TICK_MS)));
     this.nodeId = nodeId;
-    this.clock = clock;
+    this.clock = withMedian(clock, () => this.wallClocks.clusterMs());
     this.rng = rng;
     this.limits = { ...REPLICA_LIMITS, ...options.limits };
     this.memory = new GroupMemory(this.limits, this.groups);
-    this.wallClocks = new WallClocks(nodeId, clock);
+    this.wallClocks = new WallClocks(nodeId, clock, () => this.group(META_GROUP)?.configuration.voters ?? NO_VOTERS);
     this.stalls = new ProcessStalls(clock);
     this.fullDisks = new FullDisks(nodeId, disk, this.limits);
     this.moveRates = new MoveRates(clock);
@@ -244,8 +252,19 @@ export class ReplicaNode {
     const group = new Group(this, log, start);
     this.groups.set(log.group, group);
     this.groupTicks.wake(group);
+    this.campaignAlone(group);
     for (const listener of this.openedListeners) listener(group);
     return group;
+  }
+
+  /**
+   * A sole voter need not wait for an election timeout. But while that lasts, it waits for another node's clock, because it stamps its log
+   * as soon as it leads, and a stamp that is ahead stays for good.
+   */
+  private campaignAlone(group: Group): void {
+    const { voters, outgoing } = group.configuration;
+    const isSoleVoter = voters.length === 1 && outgoing.length === 0 && voters[0] === group.name;
+    if (isSoleVoter && !group.isLeader && !this.wallClocks.isUnconfirmed) group.campaign();
   }
 
   /** Calls the listener with each group that is opened from now on, at once or after its repair. Returns a function that unsubscribes. */
@@ -331,6 +350,22 @@ export class ReplicaNode {
     this.stalls.tick();
     this.groupTicks.tick();
     for (const { repair } of this.repairs.values()) repair.tick();
+    this.tickedAtMs = this.clock.monotonicMs();
+    this.sendClock();
+  }
+
+  /** Raft's followers do not talk to each other, and would otherwise know too few clocks for a median. */
+  private sendClock(): void {
+    const metadata = this.group(META_GROUP);
+    if (metadata === undefined || !metadata.configuration.voters.includes(metadata.name)) return;
+    const { voters, learners } = metadata.configuration;
+    for (const copy of [...voters, ...learners]) {
+      if (copy === metadata.name) continue;
+      const peer = this.peer(nodeOfCopy(copy));
+      if (peer.waiting || this.tickedAtMs - peer.postedAtMs < CLOCK_EVERY_MS) continue;
+      peer.writer.addClock();
+      this.post(peer);
+    }
   }
 
   /** Handles a peer's frame. Its bytes stay referenced for as long as the entries in them are needed. */
@@ -359,8 +394,10 @@ export class ReplicaNode {
       this.groupTicks.isRoutine = false;
     });
     if (rest.wallMs !== null) {
+      const { isUnconfirmed } = this.wallClocks;
       this.wallClocks.recordPeer(from, rest.wallMs);
       this.fullDisks.recordPeer(from, rest.disk);
+      if (isUnconfirmed) for (const group of this.groups.values()) this.campaignAlone(group);
     }
     counters.messagesCorrupt += rest.corrupt;
     counters.framesMalformed += rest.malformed;
@@ -464,6 +501,7 @@ export class ReplicaNode {
         probeRound: 0,
         probeSentAt: 0,
         rttMs: null,
+        postedAtMs: -Infinity,
       };
       this.peers.set(id, peer);
     }
@@ -520,6 +558,7 @@ export class ReplicaNode {
       let bytes = 0;
       for (const piece of frame) bytes += piece.length;
       if (this.options.network.post(peer.id, frame.length === 1 ? frame[0] : frame)) {
+        peer.postedAtMs = this.tickedAtMs;
         counters.framesSent++;
         counters.bytesSent += bytes;
       }

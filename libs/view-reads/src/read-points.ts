@@ -1,4 +1,12 @@
-import { NO_OFFSET, TidelineError, formatDurationMs, isTidelineError, recentSplits, type Clock } from '#kernel';
+import {
+  NO_OFFSET,
+  TidelineError,
+  formatDurationMs,
+  isTidelineError,
+  recentSplits,
+  logTimeNow,
+  type Clock,
+} from '#kernel';
 import { abilitiesOf, QuietBarriers, TopicMap, readPointOf, type CommandLog, type LogTopic } from '#command-log';
 import type { ReadPoint, ViewQuery } from '#views';
 import { maxLagMsOf, type Consistency } from './consistency.js';
@@ -121,7 +129,7 @@ export class ReadPoints {
     if (
       seen > NO_OFFSET &&
       topic.splits !== undefined &&
-      recentSplits(topic, this.parts.time.clock.wallMs()).length > 0
+      recentSplits(topic, logTimeNow(this.parts.time.clock)).length > 0
     )
       return null;
     if (kind !== 'bounded') return { offset: seen, time: null };

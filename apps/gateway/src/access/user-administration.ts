@@ -11,7 +11,7 @@ import {
   type UserRecord,
 } from '#access';
 import type { ClusterAdmin } from '#command-log';
-import { NO_OFFSET, TidelineError, isTidelineError, sameButForCase, type Clock } from '#kernel';
+import { NO_OFFSET, TidelineError, isTidelineError, sameButForCase, logTimeNow, type Clock } from '#kernel';
 import type { Machine } from '#platform';
 import { TOKEN_PREFIX, type Access } from './access.js';
 import type { User } from './user.js';
@@ -118,7 +118,7 @@ export class UserAdministration {
   private newToken(): { readonly shown: NewToken; readonly record: TokenRecord } {
     const token = TOKEN_PREFIX + randomBytes(TOKEN_BYTES).toString('base64url');
     const id = randomBytes(TOKEN_ID_BYTES).toString('hex');
-    return { shown: { id, token }, record: { id, hash: tokenHash(token), since: this.parts.clock.wallMs() } };
+    return { shown: { id, token }, record: { id, hash: tokenHash(token), since: logTimeNow(this.parts.clock) } };
   }
 
   /** @throws (rejects) TidelineError `unknown-user` · `not-found` */
@@ -134,7 +134,7 @@ export class UserAdministration {
 
   /** Records only the day of a token's use, so that a token causes at most one record a day. */
   private noteUse(name: string, hash: string): void {
-    const nowMs = this.parts.clock.wallMs();
+    const nowMs = logTimeNow(this.parts.clock);
     const lastUsed = nowMs - (nowMs % DAY_MS);
     if (this.notedDay !== lastUsed) this.noted.clear();
     this.notedDay = lastUsed;

@@ -1,6 +1,6 @@
 import { partsByPartition } from '#client/internal';
 import type { AppendResult, LogTopic, Target } from '#command-log';
-import { TidelineError, asLogTime, newCountIn, partitionOf, repartitioned, type Rng } from '#kernel';
+import { TidelineError, newCountIn, partitionOf, repartitioned, logTimeNow, type Rng } from '#kernel';
 import type { DeclaredTopics } from '#views';
 import {
   batchCreateTime,
@@ -143,7 +143,7 @@ export class ConstrainedAppends implements ConstrainedWriter {
       partition,
       firstOffset,
       lastOffset: outcomes.at(-1)!.offset,
-      logTime: asLogTime(Math.floor(this.parts.time.clock.wallMs())),
+      logTime: logTimeNow(this.parts.time.clock),
     };
   }
 }

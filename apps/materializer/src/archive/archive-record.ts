@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Archive, ArchiveProgress } from '#catalog';
-import { asLogTime, type Clock, type LogTime, type Offset } from '#kernel';
+import { asLogTime, logTimeNow, type Clock, type LogTime, type Offset } from '#kernel';
 import { archiveNameOf, type ArchiveGap, type ArchiveState, type SnapshotSource } from '#snapshots';
 
 /** The status reports a gap for this long. Nothing can fill it, so the report has to end by itself. */
@@ -35,7 +35,7 @@ export class ArchiveRecord {
   /** The loss that the status reports, or null. */
   get gap(): ArchiveGap | null {
     const gap = this.suspected ?? this.lastGap;
-    return gap !== null && this.options.clock.wallMs() - gap.foundAt < GAP_REPORTED_MS ? gap : null;
+    return gap !== null && logTimeNow(this.options.clock) - gap.foundAt < GAP_REPORTED_MS ? gap : null;
   }
 
   /** Takes over the note of the snapshot that the view starts from. */
@@ -60,7 +60,7 @@ export class ArchiveRecord {
     const hasLost = isOlder && filledUntil <= logTime && logTime > 0;
     if (hasLost) {
       const from = asLogTime(Math.min(filledUntil, this.gap?.from ?? Infinity));
-      this.suspected = { from, until: logTime, foundAt: clock.wallMs() };
+      this.suspected = { from, until: logTime, foundAt: logTimeNow(clock) };
     }
     return { filledUntil, hasLost };
   }

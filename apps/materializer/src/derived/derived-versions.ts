@@ -1,6 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import { abilitiesOf, type LogTopic } from '#command-log';
-import { LEVEL_OF, NO_OFFSET, SLOTS, TidelineError, repartitioned, viewOfStream, type Clock } from '#kernel';
+import {
+  LEVEL_OF,
+  NO_OFFSET,
+  SLOTS,
+  TidelineError,
+  repartitioned,
+  viewOfStream,
+  logTimeNow,
+  type Clock,
+} from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
 import {
   lastingRefusal,
@@ -352,7 +361,7 @@ export class DerivedVersions implements ServedView {
     return partitionsOf(view).map(({ logTime, ...figures }, i) => ({
       ...figures,
       view: view!.dataflow.plan.definition.id,
-      lagSeconds: figures.commitOffset > figures.offset ? Math.max(0, clock.wallMs() - logTime) / 1000 : 0,
+      lagSeconds: figures.commitOffset > figures.offset ? Math.max(0, logTimeNow(clock) - logTime) / 1000 : 0,
       parked: i === 0 ? view!.dataflow.deadRows.size : 0,
       lateEvents: i === 0 ? lateEventsOf(view!) : null,
       archiveIncomplete: null,

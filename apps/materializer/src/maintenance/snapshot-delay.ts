@@ -1,4 +1,4 @@
-import type { Clock, Retention } from '#kernel';
+import { logTimeNow, type Clock, type Retention } from '#kernel';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 
@@ -44,8 +44,8 @@ const canWait = (hosted: HostedPartition, { store, clock, retentionOf }: Snapsho
   const entryBytes = view.bytes - view.indexMemory.bytes;
   if ((backlog.appliedBytes - hosted.snapshotLogBytes) * VIEW_BYTES_PER_LOG_BYTE >= entryBytes) return false;
   const delayMsMax = delayMsMaxOf(store.kept, logKeptMsOf(hosted, retentionOf(source.topicId)));
-  // The wall clock counts across restarts. If it is set back, the snapshot is taken too.
-  return Math.abs(clock.wallMs() - newest.createdAt) < delayMsMax;
+  // Log time counts across restarts. If it is set back, the snapshot is taken too.
+  return Math.abs(logTimeNow(clock) - newest.createdAt) < delayMsMax;
 };
 
 /** Returns the time for which the partition's log keeps a record; Infinity: no limit; 0: it is not known. */

@@ -1,4 +1,4 @@
-import { repeatWithin, partitionOf, type LogTime, type MsLeft } from '#kernel';
+import { repeatWithin, partitionOf, logTimeNow, type LogTime, type MsLeft } from '#kernel';
 import { EMPTY, concatMap, expand, map, of, repeat, type Observable } from 'rxjs';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 import { isOpen, type HostedView } from './hosted-view.js';
@@ -44,7 +44,7 @@ export const forgetDeletions = (
     let hasMore = partitions.every(
       (other) => isOpen(other) && other.view.offset >= other.backlog.commitOffset - LAG_RECORDS_MAX,
     );
-    const keptFrom = clock.wallMs() - FORGET_EVERY_MS;
+    const keptFrom = logTimeNow(clock) - FORGET_EVERY_MS;
     repeatWithin(left, () => {
       const next = rest.next();
       if (!hasMore || next.done === true) return (hasMore = false);

@@ -13,6 +13,7 @@ import {
   asOffset,
   isTidelineError,
   pause,
+  logTimeNow,
   type Clock,
   type Offset,
   type Scheduler,
@@ -118,6 +119,6 @@ export class ProjectionInput implements OutcomeSource {
     await this.mapAt(viewOffsetOf(await log.barrier(target)));
     if (view.rule.changeOffset > 0) return;
     const record = { key: null, op: encodeOp(RULE_CHANGE, [Buffer.from(source.view)]) };
-    await this.mapAt((await log.append(target, encodeBatch([record], { createTime: clock.wallMs() }))).lastOffset);
+    await this.mapAt((await log.append(target, encodeBatch([record], { createTime: logTimeNow(clock) }))).lastOffset);
   }
 }

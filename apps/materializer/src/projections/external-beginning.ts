@@ -1,4 +1,4 @@
-import { asLogTime, asOffset, asPartitionId, viewVersionOf, type TidelineError } from '#kernel';
+import { asLogTime, asOffset, asPartitionId, viewVersionOf, logTimeNow, type TidelineError } from '#kernel';
 import { mayForget, noteStart, startOf, versionRejection } from '#views';
 import { batchLogTime } from '#wire';
 import { flawsOf, isSince050, noteTrimmed } from '../partition/external-origin.js';
@@ -56,7 +56,7 @@ export class ExternalBeginning extends VersionBeginning {
     }
     const { log, clock } = this.options.host;
     const { batches } = await log.fetch(target, firstOffset, { ...PAGE, maxBytes: 1 });
-    const since = asLogTime((!isCompacted && batches.length > 0 && batchLogTime(batches, 0)) || clock.wallMs());
+    const since = asLogTime((!isCompacted && batches.length > 0 && batchLogTime(batches, 0)) || logTimeNow(clock));
     noteStart(start.view, { ...startOf(start.view), firstOffset, since });
     if (firstOffset > 1 && (await this.hasBegunElsewhere()))
       noteTrimmed(start.view, (await log.topic(target.topic)).partitions);

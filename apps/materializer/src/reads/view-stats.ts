@@ -1,5 +1,5 @@
 import type { PartitionDescription } from '#command-log';
-import { NO_OFFSET, SLOTS, type Clock, type Offset } from '#kernel';
+import { NO_OFFSET, SLOTS, logTimeNow, type Clock, type Offset } from '#kernel';
 import type { SnapshotSource } from '#snapshots';
 import { totalsOf, type ViewStats } from '#views';
 import type { ViewCopy, ViewReport } from '#wire';
@@ -26,7 +26,7 @@ export const partitionStatsOf = ({ name, partitions }: HostedView, clock: Clock)
       partition,
       offset: view.offset,
       commitOffset,
-      lagSeconds: behind ? Math.max(0, clock.wallMs() - hosted.logTime) / 1000 : 0,
+      lagSeconds: behind ? Math.max(0, logTimeNow(clock) - hosted.logTime) / 1000 : 0,
       entries: applier.entries,
       bytes: tallyOf([hosted]).bytes,
       parked: projection?.parkedCount ?? null,

@@ -1,6 +1,14 @@
 import { dirname } from 'node:path';
 import type { Catalog } from '#catalog';
-import { TidelineError, asLogTime, toTidelineError, type Clock, type Offset, type Scheduler } from '#kernel';
+import {
+  TidelineError,
+  asLogTime,
+  toTidelineError,
+  logTimeNow,
+  type Clock,
+  type Offset,
+  type Scheduler,
+} from '#kernel';
 import type { SnapshotSummary } from '#maps';
 import {
   WRONG_SUFFIX,
@@ -174,7 +182,7 @@ export class SnapshotList<Options extends SnapshotListOptions = SnapshotListOpti
         archiveGap,
         archivedUntil: recorded.length === 0 ? null : asLogTime(Math.max(...recorded)),
         archiveIncomplete: true,
-        createdAt: Math.min(summary.logTime, clock.wallMs()),
+        createdAt: Math.min(summary.logTime, logTimeNow(clock)),
       };
       const isWrong = file.isWrong || this.wrong.has(file.path);
       return {

@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path';
-import { LEVEL_OF, THIS_PROGRAM, TidelineError, toTidelineError, type Offset } from '#kernel';
+import { LEVEL_OF, THIS_PROGRAM, TidelineError, toTidelineError, logTimeNow, type Offset } from '#kernel';
 import { snapshotVersionAt, type MapView } from '#maps';
 import {
   NO_ARCHIVE,
@@ -118,7 +118,7 @@ export class SnapshotStore extends SnapshotList<SnapshotStoreOptions> {
     };
     try {
       isReplaced = fileSystem.existsSync(path);
-      await writeNote(fileSystem, path, { ...(await archive), createdAt: clock.wallMs() });
+      await writeNote(fileSystem, path, { ...(await archive), createdAt: logTimeNow(clock) });
       fileSystem.renameSync(temporary, path);
     } catch (error) {
       return undo(temporary, error);

@@ -1,5 +1,5 @@
 import { stableOffsetOf, type Target } from '#command-log';
-import { asLogTime, asOffset, isTidelineError } from '#kernel';
+import { asLogTime, asOffset, isTidelineError, logTimeNow } from '#kernel';
 import {
   OLD_MS,
   PUNCTUAL_MS,
@@ -33,12 +33,12 @@ export class Arrivals {
   quietMs: number = QUIET_MS;
   private readonly samples = new Map<string, { sample: Promise<Sample>; untilMs: number }>();
   private readonly startedAt: number;
-  /** For each topic, the wall time at which it last had an outage or an open transaction. An import then gets time to go on. */
+  /** For each topic, when it last had an outage or an open transaction, by the monotonic clock. An import then gets time to go on. */
   private readonly troubledAt = new Map<string, number>();
   private readonly cursor = new RecordCursor({ passesBadTimestamps: true });
 
   constructor(private readonly parts: Pick<PartitionHost, 'log' | 'clock'>) {
-    this.startedAt = parts.clock.wallMs();
+    this.startedAt = parts.clock.monotonicMs();
   }
 
   /**
@@ -50,7 +50,10 @@ export class Arrivals {
     const delayMs = Math.max(0, ...topics.map((each) => graph.delayMsOf(each)));
     const { arrivals, now } = await this.sampleOf(topics, graph, delayMs);
     const troubledAt = Math.max(this.startedAt, ...topics.map((each) => this.troubledAt.get(each) ?? 0));
-    const healthySince = Math.max(now - (this.parts.clock.wallMs() - troubledAt), heldUntil - this.quietMs);
+    const healthySince = Math.max(
+      now - Math.floor(this.parts.clock.monotonicMs() - troubledAt),
+      heldUntil - this.quietMs,
+    );
     return presentOfQuiet({ arrivals, now, healthySince, delayMs, quietMs: this.quietMs });
   }
 
@@ -58,18 +61,18 @@ export class Arrivals {
     const { clock } = this.parts;
     const key = topics.join(' ');
     const known = this.samples.get(key);
-    if (known !== undefined && known.untilMs > clock.wallMs()) return known.sample;
+    if (known !== undefined && known.untilMs > clock.monotonicMs()) return known.sample;
     const agesMs = [2 * (chainDelayMs + OLD_MS), chainDelayMs + OLD_MS, chainDelayMs + this.quietMs];
     const sample = Promise.all(topics.map((topic) => this.sampleTopic(topic, graph.delayMsOf(topic), agesMs))).then(
       (ofTopics): Sample => {
         const all = ofTopics.flat();
-        const now = all.length === 0 ? clock.wallMs() : Math.min(...all.map((each) => each.now));
+        const now = all.length === 0 ? logTimeNow(clock) : Math.min(...all.map((each) => each.now));
         return { arrivals: all.flatMap(({ arrivals }) => arrivals), now };
       },
     );
     const entry = { sample, untilMs: Infinity };
     sample.then(
-      () => (entry.untilMs = clock.wallMs() + SAMPLE_MS),
+      () => (entry.untilMs = clock.monotonicMs() + SAMPLE_MS),
       () => (entry.untilMs = 0),
     );
     this.samples.set(key, entry);
@@ -83,7 +86,7 @@ export class Arrivals {
       return await Promise.all(targets.map((target) => this.samplePartition(target, delayMs, agesMs)));
     } catch (error) {
       if (isTidelineError(error, 'unknown-topic')) return [];
-      this.troubledAt.set(topic, this.parts.clock.wallMs());
+      this.troubledAt.set(topic, this.parts.clock.monotonicMs());
       throw error;
     }
   }
@@ -95,7 +98,7 @@ export class Arrivals {
     const [{ time, unloggedTime: now = time, held }, end] = [barrier, stableOffsetOf(barrier)];
     // A slow answer has waited for an election, as the producers have.
     if (held !== undefined || clock.monotonicMs() - beganMs > PUNCTUAL_MS)
-      this.troubledAt.set(target.topic, clock.wallMs());
+      this.troubledAt.set(target.topic, clock.monotonicMs());
     const { firstOffset } = await log.extent(target);
     let spans: Span[] = [];
     for (const offsets of TAIL_OFFSETS) {

@@ -313,6 +313,12 @@ export const OPTION_TABLE = {
     [{ name: 'default', partitions: 1, view: VIEW_DEFAULTS }],
     'topics to create unless they exist or were deleted, at any start of a node that bootstrapped the cluster; `default` is added if missing. It may name a declared topic, but a setting that contradicts the declaration stops the start',
   ),
+  'clock-leap-max': cluster(
+    LOG,
+    kind.durationMs({ min: 0, max: 36_500 * DAY_MS }),
+    0,
+    "refuse to start if this machine's clock is further ahead of the node's logs, unless a node of --join runs at that time. A clock that is far ahead would end times to live and fire timers for good; 0: no bound",
+  ),
   'replace-after': cluster(
     LOG,
     kind.durationMs({ min: 0, max: 365 * DAY_MS }),

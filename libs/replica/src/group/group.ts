@@ -6,6 +6,7 @@ import {
   asOffset,
   assert,
   nodeOfCopy,
+  logTimeNow,
   type GroupId,
   type LogTime,
   type NodeId,
@@ -163,9 +164,6 @@ export class Group extends GroupListeners {
       },
     });
     this.checkpoints.rememberFirstVoters();
-    const { voters, outgoing } = this.configuration;
-    // A sole voter need not wait for an election timeout.
-    if (voters.length === 1 && outgoing.length === 0 && voters[0] === name) this.campaign();
   }
 
   /* ---- state ---- */
@@ -467,7 +465,7 @@ export class Group extends GroupListeners {
   }
 
   controlBatch(kind: ControlKind, payload: Uint8Array = NO_BYTES, offsets = 1): Buffer {
-    return encodeControlBatch(kind, payload, this.host.clock.wallMs(), offsets);
+    return encodeControlBatch(kind, payload, logTimeNow(this.host.clock), offsets);
   }
 
   private drain(): void {

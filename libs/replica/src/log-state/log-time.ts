@@ -10,6 +10,8 @@ const CORRECTION_RATE = 0.1;
 const LEAD_CORRECTION_RATE = 0.5;
 /** A shorter suspension of the machine is corrected like any other difference. */
 const SUSPENSION_MS_MIN = 1000;
+/** It takes this many clocks to outvote a wrong one. */
+const OUTVOTING_CLOCKS_MIN = 3;
 
 /**
  * The wall clocks of this node and its peers; every frame carries its sender's. Each clock is stored as its lead over this node's monotonic
@@ -28,10 +30,15 @@ export class WallClocks {
   private comparedAtMs: number;
   private suspendedMs: number;
   private hasMedian = false;
+  /** The last result of `clusterMs` as a lead, and when it was found by the monotonic clock. */
+  private clusterLead = -Infinity;
+  private clusterLeadAtMs = 0;
 
+  /** `clusterVoters` returns the voters of the metadata. Their clocks decide for a partition that has too few voters to outvote a clock. */
   constructor(
     private readonly own: NodeId,
     private readonly clock: Clock,
+    private readonly clusterVoters: () => readonly NodeId[] = () => [],
   ) {
     this.ownLead = this.leadOf(clock.wallMs());
     this.comparedAtMs = clock.monotonicMs();
@@ -43,6 +50,30 @@ export class WallClocks {
     if (this.hasMedian || this.leads.size < 2) return;
     this.hasMedian = true;
     this.ownLead = [this.ownLead, ...this.leads.values()].sort((a, b) => a - b)[1];
+  }
+
+  /** Whether other clocks could outvote this node's, and none of them has been heard yet. */
+  get isUnconfirmed(): boolean {
+    return this.leads.size === 0 && this.clusterVoters().length >= OUTVOTING_CLOCKS_MIN;
+  }
+
+  /**
+   * The median of the clocks of the metadata's voters. Like log time, it goes back only by running slower, because the frames that have
+   * waited for a stalled process make all other clocks seem slow for a moment. It is null until a second clock is known, unless this node is
+   * the only voter.
+   */
+  clusterMs(): number | null {
+    const voters = this.clusterVoters();
+    const leads = this.leadsOf(voters);
+    const isAlone = voters.length === 1 && nodeOfCopy(voters[0]) === this.own;
+    if (leads.length === 1 && !isAlone) return null;
+    const nowMs = this.clock.monotonicMs();
+    const slowedLead = this.clusterLead - CORRECTION_RATE * (nowMs - this.clusterLeadAtMs);
+    const slower = leads[(leads.length - 1) >> 1];
+    const faster = leads[leads.length >> 1];
+    this.clusterLead = Math.max(slower, slowedLead, Math.min(this.clusterLead, faster));
+    this.clusterLeadAtMs = nowMs;
+    return Math.floor(nowMs + this.clusterLead);
   }
 
   /** This node's smoothed wall clock, as it is sent to its peers. */
@@ -72,7 +103,8 @@ export class WallClocks {
   /** Leads of this node's clock and of the known ones of the voters' nodes in ms, the slowest clock first. */
   leadsOf(voters: readonly NodeId[]): number[] {
     const leads = [this.followedLead()];
-    for (const copy of voters) {
+    const clusterVoters = voters.length < OUTVOTING_CLOCKS_MIN ? this.clusterVoters() : voters;
+    for (const copy of clusterVoters.length < OUTVOTING_CLOCKS_MIN ? voters : clusterVoters) {
       const node = nodeOfCopy(copy);
       const lead = node === this.own ? undefined : this.leads.get(node);
       if (lead !== undefined) leads.push(lead);

@@ -119,6 +119,11 @@ export class PeerFrameWriter {
     return this.writer === null && this.frames.length === 0;
   }
 
+  /** Begins a frame even if no message follows, so that the peer gets this node's clock. */
+  addClock(): void {
+    this.open();
+  }
+
   /** Returns the finished frames, each a list of pieces, and empties the writer. */
   take(): readonly (readonly Uint8Array[])[] {
     this.closeFrame();

@@ -197,7 +197,7 @@ const node = message({
 });
 export type NodeDescriptionMessage = Decoded<typeof node>;
 
-export const clusterDescription = message({
+const clusterState = message({
   clusterId: text,
   node: nodeId,
   /** The offset up to which the describing node has applied group 0. A newer description of the topics has a higher one. */
@@ -209,4 +209,7 @@ export const clusterDescription = message({
   /** The level of the cluster (libs/kernel level.ts). */
   level: since(LEVEL_OF.programs, varint, FIRST_PROGRAM.level),
 });
+
+/** `medianMs` is the median of the nodes' clocks, in ms since the epoch. It is absent until the describing node has heard another clock. */
+export const clusterDescription = joined(clusterState, optionalField(LEVEL_OF.clockMedian, 'medianMs', u64));
 export type ClusterDescriptionMessage = Decoded<typeof clusterDescription>;

@@ -1,4 +1,4 @@
-import { toTidelineError, type LogTime, type Offset } from '#kernel';
+import { toTidelineError, logTimeNow, type LogTime, type Offset } from '#kernel';
 import { produce, type KafkaBatch, type SkimmedProduce, type WrittenResponseOf } from '#kafka';
 import type { Target } from '#command-log';
 import { checkPartition } from '#view-reads';
@@ -115,7 +115,7 @@ const beginAppends = async (
   let appends: BegunAppends['appends'] = [];
   try {
     const decoded = batches.map((batch, i) => {
-      const nowMs = time.clock.wallMs();
+      const nowMs = logTimeNow(time.clock);
       const { records, createTime } = producedBatch(batch, unpacked.records[i], { topic, limits, nowMs });
       return { batch, createTime, records: admission.admitProduced(client.user, topic, partition, records, clientId) };
     });

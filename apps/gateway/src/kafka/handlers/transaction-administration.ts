@@ -1,6 +1,6 @@
 import type { ProducerDescription } from '#groups';
 import { describeTransactions, listTransactions } from '#kafka';
-import { mapInTurns, isTidelineError } from '#kernel';
+import { mapInTurns, isTidelineError, logTimeNow } from '#kernel';
 import type { User } from '../../access/user.js';
 import { KafkaError, isAskedAgain, transactionErrorNumberOf } from '../errors.js';
 import { handler, type KafkaCall } from './handler.js';
@@ -68,7 +68,7 @@ export const listTransactionsHandler = handler({
         .filter(({ transactionalId }) => user.mayKnow(transactionalId))
         .filter(({ state }) => states.length === 0 || wantedStates.has(STATES[state]))
         .filter(({ producerId }) => producerIds.length === 0 || wantedIds.has(producerId))
-        .filter(({ startedAtMs }) => durationMs < 0 || time.clock.wallMs() - (startedAtMs ?? Infinity) > durationMs);
+        .filter(({ startedAtMs }) => durationMs < 0 || logTimeNow(time.clock) - (startedAtMs ?? Infinity) > durationMs);
       return {
         errorCode: KafkaError.none,
         unknownStates: states.filter((state) => !STATE_NAMES.has(state)),

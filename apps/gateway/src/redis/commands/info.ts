@@ -1,5 +1,5 @@
 import { machine, release, totalmem, type } from 'node:os';
-import { VERSION } from '#kernel';
+import { VERSION, logTimeNow } from '#kernel';
 import type { Reply } from '#redis';
 import type { ViewPartitionStats, ViewStats } from '#views';
 import { result } from '#wire';
@@ -39,7 +39,7 @@ const serverSection = ({ settings, services, startedMs, runId }: RedisServer): S
     process_id: process.pid,
     run_id: runId,
     tcp_port: settings.port,
-    server_time_usec: clock.wallMs() * 1000,
+    server_time_usec: logTimeNow(clock) * 1000,
     uptime_in_seconds: uptimeSeconds,
     uptime_in_days: Math.floor(uptimeSeconds / 86_400),
   };

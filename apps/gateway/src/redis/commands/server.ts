@@ -1,7 +1,7 @@
 import { result } from '#wire';
 import type { Reply } from '#redis';
 import { RedisError, wrongArity } from '../errors.js';
-import { GlobMatcher } from '#kernel';
+import { GlobMatcher, logTimeNow } from '#kernel';
 import { KEYSPACE_EVENTS, checkKeyspaceEvents } from '../keyspace-events.js';
 import { integerOf } from './arguments.js';
 import { answer, command, fields, list, text, type CommandRows, wait } from './command.js';
@@ -139,7 +139,7 @@ export const server: CommandRows = {
   function: subcommands('server', { flush: ['[ASYNC|SYNC]', () => answer(result.ok)] }),
   // Every acknowledged write is on disk.
   lastsave: command('server', '', (_args, { server }) =>
-    answer(result.integer(Math.floor(server.services.time.clock.wallMs() / 1000))),
+    answer(result.integer(Math.floor(logTimeNow(server.services.time.clock) / 1000))),
   ),
   // Both answer as in a Redis that has them turned off, because monitors ask for them.
   slowlog: subcommands('server', {
@@ -153,7 +153,7 @@ export const server: CommandRows = {
     reset: ['[event…]', () => answer(result.integer(0))],
   }),
   time: command('server', '', (_args, { server }) => {
-    const now = server.services.time.clock.wallMs();
+    const now = logTimeNow(server.services.time.clock);
     return answer(list([text(String(Math.floor(now / 1000))), text(String((now % 1000) * 1000))]));
   }),
 };

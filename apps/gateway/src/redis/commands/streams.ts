@@ -1,4 +1,4 @@
-import { LEVEL_OF } from '#kernel';
+import { LEVEL_OF, logTimeNow } from '#kernel';
 import { result } from '#wire';
 import type { Reply } from '#redis';
 import { RedisError, errorReply, syntaxError } from '../errors.js';
@@ -45,7 +45,7 @@ const optionsOfAdd = (args: readonly Buffer[]): readonly Buffer[] => {
 const xadd = ([key, ...args]: readonly Buffer[], { server }: RedisSession): Plan => {
   const options = optionsOfAdd(args);
   const entry = args.slice(options.length);
-  if (entry[0]?.toString() === '*') entry[0] = Buffer.from(`*${server.services.time.clock.wallMs()}`);
+  if (entry[0]?.toString() === '*') entry[0] = Buffer.from(`*${logTimeNow(server.services.time.clock)}`);
   return planOne(key, 'xadd', [...options, ...entry]);
 };
 

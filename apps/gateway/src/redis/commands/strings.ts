@@ -1,3 +1,4 @@
+import { logTimeNow } from '#kernel';
 import { TTL_MS_MAX, result } from '#wire';
 import { RedisError, syntaxError, wrongArity } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';
@@ -66,7 +67,8 @@ const getex = ([key, ...options]: readonly Buffer[], { server }: RedisSession): 
   if (option === 'PERSIST' && options.length === 1) return planOne(key, 'getex', options);
   if (!Object.hasOwn(EXPIRY_UNITS_MS, option) || options.length !== 2) throw syntaxError();
   const expiry = expiryOf(option, options[1], 'getex');
-  if ('pxat' in expiry && integerOf(expiry.pxat) <= server.services.time.clock.wallMs()) return planOne(key, 'getdel');
+  if ('pxat' in expiry && integerOf(expiry.pxat) <= logTimeNow(server.services.time.clock))
+    return planOne(key, 'getdel');
   return { does: 'write', records: [expiring(expiry, key, 'getex')], combine: first };
 };
 

@@ -1,4 +1,4 @@
-import { ConcurrencyLimit, TidelineError, isTidelineError, pause, type LogTime } from '#kernel';
+import { ConcurrencyLimit, TidelineError, isTidelineError, pause, logTimeNow, type LogTime } from '#kernel';
 import type { Entry } from '#maps';
 import { cursorOf, type Consistency, type ScanRequest } from '#view-reads';
 import type { User } from '../../access/user.js';
@@ -97,7 +97,7 @@ export class EntrySearch {
     const details = { parameter: 'valuesAt' };
     if (topic.name !== view)
       throw new TidelineError('bad-request', `view ${view} has no history: it is computed`, { details });
-    if (at > Math.max(this.parts.time.clock.wallMs(), ...positions.map(({ time }) => time)))
+    if (at > Math.max(logTimeNow(this.parts.time.clock), ...positions.map(({ time }) => time)))
       throw new TidelineError('bad-request', 'valuesAt is a time that has not come yet', { details });
   }
 

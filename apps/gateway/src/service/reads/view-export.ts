@@ -1,4 +1,4 @@
-import { TidelineError } from '#kernel';
+import { TidelineError, logTimeNow } from '#kernel';
 import { SnapshotEntries } from '#maps';
 import type { SnapshotInfo, ViewUpkeep } from '#views';
 import { EXPORT_SECTION_BYTES, SNAPSHOT_PIECE_BYTES_MAX, ViewExportWriter, type ExportedEntry } from '#wire';
@@ -44,7 +44,7 @@ interface Export {
 async function* pieces({ services, upkeep, topicId, snapshots }: Export): AsyncGenerator<Buffer, void, undefined> {
   const writer = new ViewExportWriter();
   yield writer.head({
-    createdAt: services.time.clock.wallMs(),
+    createdAt: logTimeNow(services.time.clock),
     clusterId: topicId,
     view: snapshots[0].view,
     entries: snapshots.reduce((sum, { entries }) => sum + entries, 0),

@@ -1,4 +1,4 @@
-import { asLogTime, asOffset, type Compaction, type Offset } from '#kernel';
+import { asLogTime, asOffset, logTimeNow, type Compaction, type Offset } from '#kernel';
 import type { CommandLog, Target } from '#command-log';
 import type { GatewayTime } from '../gateway-options.js';
 
@@ -51,8 +51,8 @@ export class HistoryStarts {
     const atMs = time.clock.monotonicMs();
     const extent = await log.extent(target);
     const { firstOffset, trimmedRecordsEnd = firstOffset, lastOffset, deletedBefore = asOffset(1) } = extent;
-    // This node's clock may be wrong.
-    const now = extent.now ?? Math.floor(time.clock.wallMs());
+    // The partition's log time may be ahead of the clocks.
+    const now = extent.now ?? logTimeNow(time.clock);
     const ofTime = historyMs === null ? 1 : await log.offsetAtTime(target, asLogTime(Math.max(0, now - historyMs)));
     const offset = asOffset(Math.max(trimmedRecordsEnd, Math.min(ofTime, lastOffset + 1)));
     known.atMs = atMs;

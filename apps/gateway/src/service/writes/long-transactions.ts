@@ -1,4 +1,4 @@
-import { ConcurrencyLimit, LEVEL_OF, TRANSACTION_BYTES_MAX, TidelineError, type Rng } from '#kernel';
+import { ConcurrencyLimit, LEVEL_OF, TRANSACTION_BYTES_MAX, TidelineError, logTimeNow, type Rng } from '#kernel';
 import { recordBytes } from '#client/internal';
 import { NO_SESSIONS, type AppendResult, type CommandLog, type ProducerSessions, type Target } from '#command-log';
 import { encodeTransaction, type RecordInput } from '#wire';
@@ -48,7 +48,7 @@ export class LongTransactions {
       throw new TidelineError('request-too-large', `a transaction has at most ${limit} bytes`, { details: { limit } });
     }
     return this.concurrency.take(() => {
-      const options = { createTime: time.clock.wallMs(), batchBytesMax: limits.batchBytesMax };
+      const options = { createTime: logTimeNow(time.clock), batchBytesMax: limits.batchBytesMax };
       const batches = encodeTransaction(records, idempotencyKey ?? randomIdempotencyKey(this.parts.rng), options);
       return log.append(target, batches, { timeoutMs: limits.writeTimeoutMs, partitions });
     });

@@ -1,6 +1,6 @@
 import { appendIdempotently, placeTogether, type IdempotentWrite, type RequestPart } from '#client/internal';
 import { NO_SESSIONS, type AppendResult, type Target, type AppendOptions } from '#command-log';
-import { TidelineError, toTidelineError } from '#kernel';
+import { TidelineError, toTidelineError, logTimeNow } from '#kernel';
 import { partitionOfKeys } from '#view-reads';
 import {
   batchSessionHigh,
@@ -69,7 +69,7 @@ export class RecordAppends {
     this.assertRepeatable();
     const { clientLog: log, limits, time } = this.parts;
     return this.byEachCount(topic, records, place, (target, part, partitions) => {
-      const batch = encodeIdempotentBatch(part, idempotencyKey, time.clock.wallMs());
+      const batch = encodeIdempotentBatch(part, idempotencyKey, logTimeNow(time.clock));
       return appendRepeatedBatch(batch, limits.recordBytesMax, (sent) =>
         log.append(target, sent, { timeoutMs: limits.writeTimeoutMs, partitions }),
       );
@@ -120,7 +120,7 @@ export class RecordAppends {
     options: AppendOptions = {},
   ): Promise<ProducedRecords> {
     const { log, limits, time } = this.parts;
-    const batch = encodeBatch(records, { createTime: time.clock.wallMs() });
+    const batch = encodeBatch(records, { createTime: logTimeNow(time.clock) });
     const appended = await log.append(target, batch, { timeoutMs: limits.writeTimeoutMs, ...options });
     return { ...appended, partition: target.partition };
   }
@@ -138,7 +138,7 @@ export class RecordAppends {
       place,
       append: async (part, partitions) => append({ topic, partition: part.partition }, part.records, partitions),
     };
-    return (await appendIdempotently(records, write, time.clock.wallMs())).map(({ partition, indexes, end }) => ({
+    return (await appendIdempotently(records, write, logTimeNow(time.clock))).map(({ partition, indexes, end }) => ({
       indexes,
       produced: end.status === 'fulfilled' ? { partition, ...end.value } : toTidelineError(end.reason),
     }));

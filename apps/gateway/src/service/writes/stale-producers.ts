@@ -1,5 +1,5 @@
 import type { AppendResult, ClusterAdmin, Target } from '#command-log';
-import { TidelineError, birthOf, hasHashedKeys, partitionOf, recentSplits, type Birth } from '#kernel';
+import { TidelineError, birthOf, hasHashedKeys, partitionOf, recentSplits, logTimeNow, type Birth } from '#kernel';
 import { encodeForwarded, recordInputsOf, type ProducerBatch, type RecordInput } from '#wire';
 import type { Admitted } from './admission.js';
 import { RecordAppends, allProduced } from './record-appends.js';
@@ -65,7 +65,7 @@ export class StaleProducers {
     const known = producers.find((each) => each.producerId === producerId);
     return (
       known === undefined ||
-      Math.min(known.forwardedAgoMs ?? Infinity, time.clock.wallMs() - birth.split.atMs) >= QUIET_MS
+      Math.min(known.forwardedAgoMs ?? Infinity, logTimeNow(time.clock) - birth.split.atMs) >= QUIET_MS
     );
   }
 
@@ -73,7 +73,7 @@ export class StaleProducers {
     const { topics, time } = this.parts;
     const topic = topics.known(name);
     if (topic === null || !hasHashedKeys(topic)) return null;
-    return birthOf({ splits: recentSplits(topic, time.clock.wallMs()) }, partition);
+    return birthOf({ splits: recentSplits(topic, logTimeNow(time.clock)) }, partition);
   }
 }
 

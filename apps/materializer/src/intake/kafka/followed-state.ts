@@ -1,5 +1,5 @@
 import type { ExternalFinding, TopicSource } from '#command-log';
-import { KAFKA_INTAKE } from '#kernel';
+import { KAFKA_INTAKE, logTimeNow } from '#kernel';
 import type { PartitionTimeState } from '#views';
 import { FencedRecord } from '../fenced-record.js';
 import type { TargetParts } from '../intake-target.js';
@@ -49,7 +49,7 @@ export interface Followed {
   wasBound: boolean;
   /** True once the topic's history is over, so that its time is the present at Kafka's end. */
   isLive: boolean;
-  /** The wall times at which the intake last had all records, and last found added partitions. */
+  /** The log times at which the intake last had all records, and last found added partitions. */
   heardAt: number;
   grownAt: number;
   findings: readonly ExternalFinding[];
@@ -85,7 +85,7 @@ export const firstStateOf = async (
   );
   const lanes = (await Promise.all(firsts)).map((next, partition) => laneFrom(next, 0, ends[partition].written));
   const unknown = { wasBound: false, isLive: false, grownAt: 0, findings: [], gap: null };
-  return { group, sourceId: topic.id, base: 0, lanes, heardAt: clock.wallMs(), ...unknown };
+  return { group, sourceId: topic.id, base: 0, lanes, heardAt: logTimeNow(clock), ...unknown };
 };
 
 /** Returns the state that goes on with the records which Kafka has after the gap. */

@@ -1,5 +1,5 @@
 import type { PartitionEnd } from '#command-log';
-import type { Clock } from '#kernel';
+import { logTimeNow, type Clock } from '#kernel';
 import { PUNCTUAL_MS } from '#views';
 import type { Followed } from './followed-state.js';
 import type { Lane } from './lane.js';
@@ -20,7 +20,7 @@ const WATCHED_MS = 3_000;
 /** In a history, quiet partitions hold back at most this much of the others, because the streams keep it in memory. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Kafka's ends, with the wall time before the question. */
+/** Kafka's ends, with the log time before the question. */
 export interface Ends {
   readonly ends: readonly PartitionEnd[];
   readonly askedAt: number;
@@ -48,22 +48,22 @@ export class KafkaClock {
     private readonly run: { readonly lanes: readonly Lane[]; readonly state: Followed },
     private readonly clock: Clock,
   ) {
-    this.answeredAt = Math.max(run.state.heardAt, clock.wallMs() - PRODUCERS.deliveryMs);
+    this.answeredAt = Math.max(run.state.heardAt, logTimeNow(clock) - PRODUCERS.deliveryMs);
   }
 
-  /** The wall time until which producers may still repeat their records. It may be in the past. */
+  /** The log time until which producers may still repeat their records. It may be in the past. */
   get heldUntil(): number {
     return Math.max(0, ...this.run.lanes.map(({ time }) => time.heldUntil));
   }
 
-  /** The wall time since which the topic lacks records that Kafka has, also those of an open transaction. Otherwise Infinity. */
+  /** The log time since which the topic lacks records that Kafka has, also those of an open transaction. Otherwise Infinity. */
   get lacksSince(): number {
     return Math.min(...[...this.pending.values()].map((answers) => answers[0]?.askedAt ?? Infinity));
   }
 
   /** Takes Kafka's answer. Returns whether it shows something that a later run must know. */
   meet(answer: Ends, { tookMs, hasFailed }: { readonly tookMs: number; readonly hasFailed: boolean }): boolean {
-    const [from, backAt] = [this.answeredAt, this.clock.wallMs()];
+    const [from, backAt] = [this.answeredAt, logTimeNow(this.clock)];
     // A Kafka that is always slow, as under a quota, has no outage.
     const isSlow = tookMs > PUNCTUAL_MS + this.usualMs;
     if (!hasFailed) this.usualMs = (this.usualMs + tookMs) / 2;

@@ -1,6 +1,15 @@
 import { logTopicOf, phraseOfTransaction } from '#command-log';
 import type { ClusterAdmin, PartitionEnd, Target, TopicDescription } from '#command-log';
-import { KAFKA_INTAKE, LEVEL_OF, RestartLoop, TidelineError, assertLevel, waitAtMost, type ProblemCode } from '#kernel';
+import {
+  KAFKA_INTAKE,
+  LEVEL_OF,
+  RestartLoop,
+  TidelineError,
+  assertLevel,
+  waitAtMost,
+  logTimeNow,
+  type ProblemCode,
+} from '#kernel';
 import type { AttemptEnd, GroupId, LoopAttempt, NodeId } from '#kernel';
 import { lastingRefusal } from '#views';
 import type { IntakeDrainAnswer, IntakeStatus, IntakeTimeAnswer, IntakeTimeRequest, NodeProblem } from '#wire';
@@ -95,7 +104,7 @@ export class TopicIntake implements TopicFollower {
   get lagMs(): number | null {
     const { run } = this.loop;
     const heardAt = run ? Math.min(run.state.heardAt, run.time.lacksSince) : this.heardAt;
-    return heardAt && 1000 * Math.floor(Math.max(0, this.parts.clock.wallMs() - heardAt) / 1000);
+    return heardAt && 1000 * Math.floor(Math.max(0, logTimeNow(this.parts.clock) - heardAt) / 1000);
   }
 
   drain(timeoutMs: number): Promise<IntakeDrainAnswer> {
@@ -111,7 +120,7 @@ export class TopicIntake implements TopicFollower {
       if (time.before > wanted) return { before: time.before, partition: 0, reason: '' };
       const { arrivals, writers } = this.parts.streams();
       // While Kafka is away or the intake is behind, our log is quiet although the history goes on.
-      const isWatched = run.passes > 0 && this.parts.clock.wallMs() - state.heardAt < REPORTED_AFTER_MS;
+      const isWatched = run.passes > 0 && logTimeNow(this.parts.clock) - state.heardAt < REPORTED_AFTER_MS;
       if (!state.isLive && isWatched)
         time.meetPresent(await arrivals.presentOf(this.name, writers.graph, time.heldUntil));
       const drained = run.drain({ isUrgent: isForRead }).then(() => true);
@@ -125,7 +134,7 @@ export class TopicIntake implements TopicFollower {
   private holdupOf({ end, time, partition }: Lane, { isLive, sourceId: id }: Followed): string {
     if (end !== null && end.written > end.stable)
       return HOLDUPS.transaction('Kafka', this.transactionAt({ topic: this.name, id, partition }, end));
-    const leftMs = time.heldUntil - this.parts.clock.wallMs();
+    const leftMs = time.heldUntil - logTimeNow(this.parts.clock);
     return leftMs > 0 ? HOLDUPS.outage('Kafka', leftMs) : isLive ? '' : HOLDUPS.history(this.name);
   }
 

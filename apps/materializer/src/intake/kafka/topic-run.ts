@@ -1,5 +1,5 @@
 import type { LogTopic, Target, TopicSource } from '#command-log';
-import { TidelineError, asOffset, pause, retryDelayMs, toTidelineError, waitAtMost } from '#kernel';
+import { TidelineError, asOffset, pause, retryDelayMs, toTidelineError, waitAtMost, logTimeNow } from '#kernel';
 import type { DeclaredTopics, StreamGraph, TopicWriters } from '#views';
 import { intakeWriterOf } from '#wire';
 import { Subscription } from 'rxjs';
@@ -196,7 +196,7 @@ export class TopicRun {
     const { state } = this;
     const sinceMs = clock.monotonicMs();
     for (let failures = 0; ; failures++) {
-      const askedAt = clock.wallMs();
+      const askedAt = logTimeNow(clock);
       this.silence ??= { reason: 'Kafka does not answer', sinceMs };
       const answer = await source.ends(this.topic.name).catch(toTidelineError);
       this.assertRuns();
@@ -228,7 +228,7 @@ export class TopicRun {
   /** Merges the lanes until none is behind, the round is full, or a lane's next record is not fetched yet. */
   private takeRound(isBehind: (lane: Lane) => boolean): Taken[] {
     const { clock, recordBytesMax } = this.parts;
-    const nowMs = clock.wallMs();
+    const nowMs = logTimeNow(clock);
     const round: Taken[] = [];
     const lanes = this.lanes.filter(({ next, end }) => next <= end!.stable);
     for (let bytes = 0; ;) {

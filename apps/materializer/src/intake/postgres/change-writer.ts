@@ -1,5 +1,6 @@
 import {
   TidelineError,
+  logTimeNow,
   type ChangeSink,
   type ChangeStream,
   type Clock,
@@ -104,7 +105,7 @@ export class ChangeWriter implements ChangeSink {
     if (expected?.position === position && expected.time === time) this.expected = null;
     else if (position >= (expected?.position ?? 0) && (expected !== null || position < this.received.position))
       this.run.diverged();
-    this.passTime(Math.min(time, this.time.clock.wallMs()));
+    this.passTime(Math.min(time, logTimeNow(this.time.clock)));
   }
 
   change(change: SourceChange, name = change.topic): void {

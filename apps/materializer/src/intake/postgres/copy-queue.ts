@@ -1,4 +1,4 @@
-import { formatDurationMs, retryDelayMs, toTidelineError, type Clock, type SourceSession } from '#kernel';
+import { formatDurationMs, retryDelayMs, toTidelineError, logTimeNow, type Clock, type SourceSession } from '#kernel';
 import type { ChangeWriter } from './change-writer.js';
 import type { IntakeState } from './intake-state.js';
 import type { RunTopic } from './run-topic.js';
@@ -66,7 +66,7 @@ export class CopyQueue {
     const { name, origin } = stored.follows;
     const { failure, failures } = stage.name === 'waiting' ? stage : { failure: null, failures: 0 };
     const beganMs = parts.clock.monotonicMs();
-    const timestamp = Math.max(parts.clock.wallMs(), topic.timeMin);
+    const timestamp = Math.max(logTimeNow(parts.clock), topic.timeMin);
     const copy = new TableCopy(target, timestamp, ({ key, value }) => {
       const record = topic.admission!.recordOf(key, value, timestamp);
       if (topic.isStopped) throw topic.refusal!;

@@ -1,4 +1,4 @@
-import type { Clock, SourceFigures } from '#kernel';
+import { logTimeNow, type Clock, type SourceFigures } from '#kernel';
 import type { IntakeStatus } from '#wire';
 import type { ChangeWriter } from './change-writer.js';
 
@@ -10,9 +10,9 @@ export class IntakeLag {
     retainedBytes: null,
   };
   warnings: SourceFigures['warnings'] = [];
-  /** The last wall time whose changes are known to be appended. */
+  /** The last log time whose changes are known to be appended. */
   private reachedAt = 0;
-  /** The source's end at the last figures, and their wall time. */
+  /** The source's end at the last figures, and their log time. */
   private awaited: { readonly end: number; readonly time: number } | null = null;
 
   constructor(private readonly clock: Clock) {}
@@ -23,7 +23,7 @@ export class IntakeLag {
     writer: Pick<ChangeWriter, 'appended' | 'appendedBefore'>,
   ): void {
     const { appended, appendedBefore } = writer;
-    const time = this.clock.wallMs();
+    const time = logTimeNow(this.clock);
     const isBehind = this.awaited !== null && this.awaited.end > appended.position;
     const since = Math.max(appendedBefore, appended.last?.time ?? 0, this.reachedAt) || time;
     if (!isBehind && this.awaited !== null) this.reachedAt = this.awaited.time;

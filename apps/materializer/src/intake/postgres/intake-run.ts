@@ -1,5 +1,5 @@
 import { logTopicOf, type ClusterAdmin } from '#command-log';
-import { LEVEL_OF, TidelineError, pause, toTidelineError, waitAtMost } from '#kernel';
+import { LEVEL_OF, TidelineError, pause, toTidelineError, waitAtMost, logTimeNow } from '#kernel';
 import type { FollowedTopic, IntakeSource, SourceClaim, SourceSession } from '#kernel';
 import type { IntakeDrainRequest } from '#wire';
 import type { TargetParts } from '../intake-target.js';
@@ -240,7 +240,7 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
     if (this.nextEnd !== null) return this.nextEnd;
     const answered = this.lastQuestion.then(async () => {
       this.nextEnd = null;
-      const askedAt = this.parts.clock.wallMs();
+      const askedAt = logTimeNow(this.parts.clock);
       const { receivedPosition } = writer;
       const end = await this.session.end();
       // The round that the reader waits for then needs no question of its own.
@@ -361,7 +361,7 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
     state.progress = { ...state.progress, clusterId, ...(kept === null && { identity }) };
     await state.save();
     const position = kept ?? (await this.asked(this.session.renew()));
-    await Promise.all(topics.map(({ target }) => target.skip(placeBefore(position, parts.clock.wallMs()))));
+    await Promise.all(topics.map(({ target }) => target.skip(placeBefore(position, logTimeNow(parts.clock)))));
     state.progress = { ...state.progress, identity, position, skippedTo: kept ?? undefined };
     return position;
   }

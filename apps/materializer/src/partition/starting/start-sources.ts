@@ -7,6 +7,7 @@ import {
   toTidelineError,
   pause,
   shownViewOf,
+  logTimeNow,
   type Clock,
   type ConcurrencyLimit,
   type Offset,
@@ -357,7 +358,7 @@ export class StartSources {
     const { store, peers, source, external, clock, mapOptions } = this.options;
     if (store === null) return [];
     // A map view can be loaded again, but a projection's snapshot may be all that is left of its events.
-    const notBefore = this.version === null ? clock.wallMs() - (external?.snapshotAgeMsMax ?? Infinity) : -Infinity;
+    const notBefore = this.version === null ? logTimeNow(clock) - (external?.snapshotAgeMsMax ?? Infinity) : -Infinity;
     const own = (await store.list(source)).filter(({ isWrong, createdAt }) => !isWrong && createdAt >= notBefore);
     // Each host reads an external topic independently, and uses another's snapshot only if Kafka lacks events.
     const others = external === null ? peers : null;
