@@ -9,7 +9,8 @@
  *     5  send times  in a target   u64 time and u64 rank of the bookmark of the writer's next batch · varint count · for each record of that
  *                                  batch, the difference from the send time before it, as a zigzag varint. The writer's position stays
  *
- * Settings need LEVEL_OF.healthyTime. They are one number: 1, plus 2 to 32 for the FLAGS, plus 64 × `delayMs`.
+ * Settings need LEVEL_OF.healthyTime. They are one number: 1, plus 2 to 32 for the FLAGS, plus 64 × `delayMs`. From
+ * LEVEL_OF.eventTimes on, 2^38 is added for `knowsFastClocks`.
  */
 import { ByteReader, ByteWriter } from '#kernel';
 import { NO_BOOKMARK, batchBookmark, type Bookmark } from './bookmark.js';
@@ -40,24 +41,30 @@ export interface TimeSettings {
   readonly reachesState: boolean;
   /** Whether the source is declared with values, and not with events. */
   readonly hasValues: boolean;
+  /** Set if only another key confirms a leap in time, and an event is late when the stream replaces its timestamp. 0.6.0 did neither. */
+  readonly knowsFastClocks?: true;
 }
 
 const FLAGS = ['isExact', 'isRestamped', 'followsCommits', 'reachesState', 'hasValues'] as const;
 const PER_DELAY_MS = 2 << FLAGS.length;
+const KNOWS_FAST_CLOCKS = PER_DELAY_MS * 2 ** 32;
 const PER_SETTINGS = 8;
 
 /** Returns 0 for no settings. */
 export const packedSettings = (settings: TimeSettings | undefined): number =>
   settings === undefined
     ? 0
-    : FLAGS.reduce((sum, flag, i) => sum + (settings[flag] ? 2 << i : 0), 1 + PER_DELAY_MS * settings.delayMs);
+    : FLAGS.reduce((sum, flag, i) => sum + (settings[flag] ? 2 << i : 0), 1 + PER_DELAY_MS * settings.delayMs) +
+      (settings.knowsFastClocks ? KNOWS_FAST_CLOCKS : 0);
 
 const settingsOf = (packed: number): TimeSettings | undefined => {
   if (packed === 0) return undefined;
   const [isExact, isRestamped, followsCommits, reachesState, hasValues] = FLAGS.map(
     (_, i) => (packed & (2 << i)) !== 0,
   );
-  return { delayMs: Math.floor(packed / PER_DELAY_MS), isExact, isRestamped, followsCommits, reachesState, hasValues };
+  const delayMs = Math.floor((packed % KNOWS_FAST_CLOCKS) / PER_DELAY_MS);
+  const settings = { delayMs, isExact, isRestamped, followsCommits, reachesState, hasValues };
+  return packed < KNOWS_FAST_CLOCKS ? settings : { ...settings, knowsFastClocks: true };
 };
 
 export interface TimeNote {

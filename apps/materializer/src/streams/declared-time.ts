@@ -64,6 +64,7 @@ export class DeclaredTime {
     const settings = {
       ...writers.graph.settingsOf(stream.definition),
       ...(intake === KAFKA_INTAKE ? { delayMs: 0 } : { followsCommits: intake !== undefined }),
+      ...(this.hosted.level >= LEVEL_OF.eventTimes && { knowsFastClocks: true as const }),
     };
     return (this.known = {
       writers,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { PartitionTime, timeStateAt } from './partition-time.js';
+import { KEY_RUN_MAX, PartitionTime, timeStateAt } from './partition-time.js';
 
 const [SECOND, MINUTE, DAY] = [1000, 60_000, 86_400_000];
 const NOW = 1000 * DAY;
@@ -88,6 +88,61 @@ describe.each([0, 20 * SECOND])('in a history with a delayMs of %d', (delayMs) =
     ['ahead, in a batch of its own', 5, [sorted[30] + 50 * MINUTE], 1],
   ])('a timestamp %s moves no other event', (_, at, wrong, batchSize) => {
     expect(timesOf(sorted.toSpliced(at, 0, ...wrong), batchSize).toSpliced(at, wrong.length)).toEqual(sorted);
+  });
+
+  describe.each([1, 7, 1000])('with keys, in batches of %d', (batchSize) => {
+    type Keyed = readonly [key: number, timestamp: number];
+    const ofUsers = sorted.map((timestamp, i): Keyed => [i % 3, timestamp]);
+    const upload = (key: number, from: number, stepMs: number) =>
+      Array.from({ length: 40 }, (_, i): Keyed => [key, from + i * stepMs]);
+    /** Returns the time of each event, and the present at the end. The state passes through JSON after each batch. */
+    const run = (events: readonly Keyed[], keepsOrder = false) => {
+      let state = timeStateAt(0);
+      const times: number[] = [];
+      for (let first = 0; first < events.length; first += batchSize) {
+        const time = new PartitionTime(delayMs, state);
+        const batch = events.slice(first, first + batchSize);
+        const timestamps = batch.map(([, timestamp]) => timestamp);
+        const circumstances = { appendedBy: NOW, keepsOrder, keys: batch.map(([key]) => key) };
+        times.push(...batch.map((_, at) => time.meetEvent(timestamps, at, circumstances)));
+        state = JSON.parse(JSON.stringify(time.state));
+      }
+      return { times, present: state.present };
+    };
+    const timesOfUsers = (events: readonly Keyed[], keepsOrder = false) =>
+      run(events, keepsOrder).times.filter((_, i) => events[i][0] < 3);
+    const fast = upload(8, sorted[30] + 30 * MINUTE, 1);
+
+    test.each<[string, Keyed[]]>([
+      ['an upload of a fast device', ofUsers.toSpliced(30, 0, ...fast)],
+      ['an upload that runs ahead in small steps', ofUsers.toSpliced(30, 0, ...upload(8, sorted[29], 900))],
+      ['a device with the clock of next year', ofUsers.toSpliced(30, 0, ...upload(8, NOW + 365 * DAY, 1))],
+      [
+        'a second fast device, later on',
+        ofUsers.toSpliced(40, 0, ...upload(9, sorted[40] + 30 * MINUTE, 1)).toSpliced(30, 0, ...fast),
+      ],
+    ])('%s moves no event of another key', (_, events) => {
+      expect(timesOfUsers(events)).toEqual(sorted);
+    });
+
+    if (batchSize === 1000)
+      test.each<[string, Keyed[], boolean]>([
+        ['comes first', [...fast, ...ofUsers], false],
+        ['follows another one', ofUsers.toSpliced(30, 0, ...fast, ...upload(9, fast[0][1], 1)), false],
+        ['changes a table', ofUsers.toSpliced(30, 0, ...fast), true],
+      ])('the events behind it give away a fast device that %s', (_, events, keepsOrder) => {
+        expect(timesOfUsers(events, keepsOrder)).toEqual(sorted);
+      });
+
+    test('the only key moves the present itself, and so does one that has been alone for long', () => {
+      const alone = Array.from({ length: KEY_RUN_MAX + 9 }, (_, i): Keyed => [8, sorted[59] + i * 10]);
+      expect(run(alone.slice(0, 9)).present).toBe(alone[8][1]);
+      expect(run([...ofUsers, ...alone.slice(0, 500)]).present).toBeLessThanOrEqual(sorted[59] + SECOND);
+      expect(run([...ofUsers, ...alone])).toEqual({
+        times: [...sorted, ...alone.map(([, time]) => time)],
+        present: alone.at(-1)![1],
+      });
+    });
   });
 
   test('a real pause moves no event', () => {

@@ -1,9 +1,15 @@
+import { murmur2 } from '#kernel';
+import type { RecordCursor } from '#wire';
+
 /** A topic without `delayMs` expects each event this soon after its timestamp. Such an event is *punctual*. */
 export const PUNCTUAL_MS = 1_000;
 /** An event is *old* if it comes this long after its topic's `delayMs` has passed. Our clients give up a call after that time. */
 export const OLD_MS = 10_000;
 /** A timestamp that is further ahead of the present than this comes from a wrong clock. */
 export const AHEAD_MS_MAX = 5 * 60_000;
+/** Returns how far a timestamp is ahead of its event's append if a wrong clock has made it, and otherwise 0. */
+export const aheadMsOf = ({ timestamp, logTime }: { readonly timestamp: number; readonly logTime: number }): number =>
+  timestamp > logTime + AHEAD_MS_MAX ? timestamp - logTime : 0;
 /** A timestamp is compared with those of this many later events, to tell whether its clock was ahead. */
 export const NEIGHBOURS = 16;
 
@@ -15,6 +21,8 @@ const CATCH_UP_MS_MAX = 30_000;
 const STEP_FACTOR = 10;
 /** That needs this many earlier events. */
 const STEPS_MIN = 4;
+/** After this many events in a row, a key counts as the partition's only one. Its events would otherwise wait in memory without end. */
+export const KEY_RUN_MAX = 10_000;
 
 /** A time in which producers could not append. It includes the time for their next attempt. */
 interface Outage {
@@ -23,6 +31,17 @@ interface Outage {
   readonly backAt: number;
   readonly until: number;
   readonly untilMax: number;
+}
+
+/** The last events that were ahead of the present, as far back as they have one key. */
+interface KeyRun {
+  /** The hash of the key. */
+  readonly key: number;
+  /** The time of the last event. */
+  time: number;
+  /** The time that the key before this one, or the clock, has reached. */
+  confirmed: number;
+  length: number;
 }
 
 /** The state of a PartitionTime. It is stored as JSON. */
@@ -43,6 +62,7 @@ export interface PartitionTimeState {
   doubted: number;
   /** Whether the last event was old. */
   isOld: boolean;
+  run?: KeyRun | undefined;
 }
 
 export interface EventCircumstances {
@@ -50,7 +70,12 @@ export interface EventCircumstances {
   readonly appendedBy: number;
   /** True for the changes of a table, whose order is that of the log whatever their timestamps say. */
   readonly keepsOrder: boolean;
+  /** The `keyHashAt` of each event that has a timestamp in the list. Without them, all events count as having no key. */
+  readonly keys?: readonly (number | null)[] | undefined;
 }
+
+export const keyHashAt = ({ bytes, keyStart, keyEnd }: RecordCursor): number | null =>
+  keyStart < 0 ? null : murmur2(bytes, keyStart, keyEnd);
 
 export const timeStateAt = (time: number): PartitionTimeState => ({
   clock: time,
@@ -72,6 +97,9 @@ export const timeStateAt = (time: number): PartitionTimeState => ({
  *
  * An event's time is its timestamp, or the watermark if that has passed it. Streams apply events in the order of these times, once the
  * watermark has reached them. So the results depend only on the timestamps, as long as each event comes within `delayMs`.
+ *
+ * In a backlog, the timestamps tell the present, and one fast clock must not take it into the future. A device's events agree with each
+ * other, so only another key confirms their time. Where there is no other key, the neighbouring events judge a leap.
  */
 export class PartitionTime {
   readonly state: PartitionTimeState;
@@ -82,6 +110,7 @@ export class PartitionTime {
     state: PartitionTimeState,
   ) {
     this.state = { ...state };
+    if (state.run !== undefined) this.state.run = { ...state.run };
   }
 
   get watermark(): number {
@@ -101,8 +130,12 @@ export class PartitionTime {
 
   /** Notes that the producers have reached this time. */
   passPresent(time: number): void {
-    this.state.present = Math.max(this.state.present, time);
-    this.passClock(time);
+    const { run, present } = this.state;
+    if (run !== undefined && time > present) {
+      run.confirmed = Math.max(run.confirmed, time);
+      run.length = 0;
+    }
+    this.movePresent(time);
   }
 
   /** Moves the watermark in spite of an outage, for a caller who knows that the producers are back. */
@@ -127,14 +160,21 @@ export class PartitionTime {
   }
 
   /** Returns the time of the partition's next event. Its timestamp is `timestamps[at]`, and those of the later events follow, as far as known. */
-  meetEvent(timestamps: readonly number[], at: number, { appendedBy, keepsOrder }: EventCircumstances): number {
+  meetEvent(timestamps: readonly number[], at: number, circumstances: EventCircumstances): number {
     const { state, delayMs } = this;
+    const { appendedBy, keepsOrder, keys } = circumstances;
     const timestamp = timestamps[at];
     // A wrong clock cannot tell the time, and so must not end an import.
     const isWrong = timestamp < 0 || timestamp > appendedBy + AHEAD_MS_MAX;
     if (!isWrong) state.isOld = appendedBy - timestamp > delayMs + OLD_MS;
     let own = isWrong ? (state.isOld ? state.present : appendedBy) : timestamp;
     if (delayMs === 0) own = Math.min(own, appendedBy);
+    const run = keys === undefined ? null : this.meetKey(own, keys, at);
+    if (run !== null && (delayMs > 0 || this.leavesOthers(run))) {
+      if (delayMs > 0 || !keepsOrder) return this.holdBack(run, timestamps, at, circumstances);
+      // A table's change cannot wait, since the next change of its key would overtake it.
+      own = this.timeOfNeighbours(own, timestamps, endOfRun(run, keys!, at)) ?? own;
+    }
     if (state.doubted > 0 && own >= state.doubted - this.toleranceMs) this.stepTo(Math.min(state.doubted, appendedBy));
     state.doubted = 0;
     if (own - state.present > this.toleranceMs && !this.isOfOutage(own)) {
@@ -155,6 +195,48 @@ export class PartitionTime {
 
   private get toleranceMs(): number {
     return this.delayMs || PUNCTUAL_MS;
+  }
+
+  /** Returns the run that the event belongs to, or null if the event needs no other key to confirm its time. */
+  private meetKey(time: number, keys: readonly (number | null)[], at: number): KeyRun | null {
+    const { state } = this;
+    const key = keys[at];
+    if (key === null) return null;
+    state.run ??= {
+      key,
+      time: 0,
+      confirmed: state.present,
+      length: keys.every((each) => each === key) ? KEY_RUN_MAX : 0,
+    };
+    if (time <= state.present) return null;
+    if (key !== state.run.key) state.run = { key, time, confirmed: Math.max(state.run.time, state.present), length: 0 };
+    state.run.time = time;
+    return state.run.length++ < KEY_RUN_MAX ? state.run : null;
+  }
+
+  /** Without `delayMs`, only an event that is over a second ahead of the others is worth holding back. */
+  private leavesOthers({ time, confirmed }: KeyRun): boolean {
+    return time - Math.min(confirmed, this.state.present) > PUNCTUAL_MS && !this.isOfOutage(time);
+  }
+
+  /** Lets the run's last event wait for its own time, and moves the present only as far as another key has come. */
+  private holdBack(
+    run: KeyRun,
+    timestamps: readonly number[],
+    at: number,
+    { appendedBy, keys }: EventCircumstances,
+  ): number {
+    const { state } = this;
+    const reached = Math.min(run.time, run.confirmed, appendedBy);
+    const isLeap = reached - state.present > this.toleranceMs;
+    // Two fast devices in a row confirm each other, so the events behind them have a say too.
+    if (!isLeap || this.timeOfNeighbours(reached, timestamps, endOfRun(run, keys!, at)) === null) this.stepTo(reached);
+    if (state.outages.length > 0) this.awaitBacklog(run.time, appendedBy);
+    // Without `delayMs`, an event stays behind the one before it, unless that one is clearly ahead.
+    const isBehindLast = this.delayMs === 0 && state.doubted > run.time && state.doubted - run.time <= PUNCTUAL_MS;
+    const time = isBehindLast ? state.doubted : run.time;
+    state.doubted = this.delayMs === 0 ? time : 0;
+    return time;
   }
 
   /** Returns the earliest timestamp of the later events if they show that this time is ahead, and otherwise null. */
@@ -188,7 +270,12 @@ export class PartitionTime {
     if (time <= state.present) return;
     if (state.steps > 0) state.stepMs = Math.max(time - state.present, Math.floor(0.9 * state.stepMs));
     state.steps = Math.min(state.steps + 1, STEPS_MIN);
-    this.passPresent(time);
+    this.movePresent(time);
+  }
+
+  private movePresent(time: number): void {
+    this.state.present = Math.max(this.state.present, time);
+    this.passClock(time);
   }
 
   /** A delayed event of the last outage shows that its producer is still catching up. */
@@ -216,6 +303,13 @@ export class PartitionTime {
     state.latest = Math.max(state.latest, state.watermark);
   }
 }
+
+/** Returns the position of the last known event of the run, which has the event at `at`. */
+const endOfRun = ({ key, length }: KeyRun, keys: readonly (number | null)[], at: number): number => {
+  let last = at;
+  while (keys[last + 1] === key && length + last - at < KEY_RUN_MAX) last++;
+  return last;
+};
 
 /** `other` is the later outage. If it was long, the partition is back only at its end. */
 const merged = (one: Outage, other: Outage): Outage => ({

@@ -13,7 +13,7 @@ import { batchIsOfIntake, batchSourceTime, batchWriter, decodeSendTimes, sendTim
 import type { Delays, Mark, TimeMode, TimeNote, TimeSettings } from '#wire';
 import { isEventAt } from '../projection/projection.js';
 import { CLOCK_NOTE, SEND_TIMES_NOTE, clockNoteOf, type ClockNote, type RuleNote } from './clock-note.js';
-import { AHEAD_MS_MAX, PUNCTUAL_MS, PartitionTime, timeStateAt } from './partition-time.js';
+import { AHEAD_MS_MAX, PUNCTUAL_MS, PartitionTime, keyHashAt, timeStateAt } from './partition-time.js';
 import * as ruleOf050 from './rule-of-050.js';
 
 export const NO_DELAYS: Delays = { minMs: 0, maxMs: 0 };
@@ -321,12 +321,16 @@ export class StreamClock {
   private timeEvents(batch: Buffer, open: OpenBatch): void {
     const [{ time }, { settings }] = [open, this.note.rule!];
     const [timestamps, indexes, times]: number[][] = [[], [], []];
-    const circumstances = { appendedBy: this.note.logTime, keepsOrder: settings.followsCommits };
+    // Only in a history do the events tell the present.
+    const keys: (number | null)[] | undefined =
+      settings.knowsFastClocks && this.mode === 'history' && !settings.followsCommits ? [] : undefined;
+    const circumstances = { appendedBy: this.note.logTime, keepsOrder: settings.followsCommits, keys };
     this.forEachRecord(batch, (cursor) => {
       times.push(time.watermark);
       if (!isEventAt(cursor)) return;
       timestamps.push(cursor.timestamp);
       indexes.push(cursor.index);
+      keys?.push(keyHashAt(cursor));
       circumstances.keepsOrder ||= keepsOrder(cursor, settings);
     });
     for (let at = 0; at < indexes.length; at++) {

@@ -28,7 +28,7 @@ export class TestTime {
     const depths = new Map(streams.map((stream) => [stream, writers.streamsBefore(stream.definition).length]));
     this.streams = streams.toSorted((a, b) => depths.get(a)! - depths.get(b)!);
     for (const { definition, projection } of streams) {
-      projection.beginOwnTime(graph.settingsOf(definition));
+      projection.beginOwnTime({ ...graph.settingsOf(definition), knowsFastClocks: true });
       if (graph.into(definition.topic).length > 0)
         projection.clock!.meetNote({ mode: 'marks', time: 0, followsFirstRule: false });
     }
