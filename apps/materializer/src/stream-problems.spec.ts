@@ -62,6 +62,18 @@ test('a stream has one problem for an hour, with its last late event, whose key 
   ]);
 });
 
+test('the advice for a timestamp that is far ahead names the clocks, and no delayMs', async () => {
+  const world = new LateWorld();
+  const host = world.host([windows]);
+  await world.passMinutes(2);
+  const ahead = { ...event('ann', '{}'), timestamp: world.time.wallMs() + 60 * MINUTE_MS };
+  await world.time.until(world.log.append({ topic: 'events', partition: 0 }, encodeBatch([ahead], { createTime: 0 })));
+  await world.time.advance(1000);
+  const [{ detail }] = await world.problemsOf(host);
+  expect(detail).toMatch(/Timestamps were up to 3\d{6} ms ahead of their append.* the producer's clock.* lateTo/);
+  expect(detail).not.toContain('delayMs');
+});
+
 test('the advice says what a delayMs costs, what to do about a few very late events, and when the report ends', async () => {
   const world = new LateWorld();
   const host = world.host([windows]);

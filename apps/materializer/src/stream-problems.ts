@@ -11,10 +11,10 @@ const LINE_EVERY_MS = 10 * 60_000;
 
 const LATE_TO = 'give to() the option lateTo in a new version';
 
-const lateAdviceOf = ({ lateDelay, form }: StreamFigures): string => {
+const delayAdviceOf = ({ lateDelay, form }: StreamFigures): string => {
   if (lateDelay === undefined) {
     const hasGrace = form?.shape !== 'fold' && form?.shape !== 'deduplicate';
-    return `No delay of their records was measured. ${hasGrace ? "A greater graceMs keeps results open for longer. delayMs covers a time of the option at only if it is also the record's timestamp. " : ''}To set late events aside, ${LATE_TO}`;
+    return `No delay of their records was measured. ${hasGrace ? 'A greater graceMs keeps results open for longer. If the call has the option at, move that to the topic, where delayMs covers it. ' : ''}To set late events aside, ${LATE_TO}`;
   }
   const { measuredMs, coveringMs, topics } = lateDelay;
   const seen = `The greatest delay was ${measuredMs} ms`;
@@ -33,6 +33,15 @@ const lateAdviceOf = ({ lateDelay, form }: StreamFigures): string => {
     `and all events wait in memory for that long. ${forFew} smaller delayMs. ` +
     `For the rest, or for a backfill of old events, which no delayMs helps, ${forOld}`
   );
+};
+
+const lateAdviceOf = (stream: StreamFigures): string => {
+  if (stream.lateAheadMs === undefined) return delayAdviceOf(stream);
+  const ahead =
+    `Timestamps were up to ${stream.lateAheadMs} ms ahead of their append, so the stream has counted those events at its own time. ` +
+    "Set the producer's clock right, or the cluster's if the status also reports wrong-clock";
+  if (stream.lateDelay !== undefined) return `${ahead}. Other events were delayed. ${delayAdviceOf(stream)}`;
+  return `${ahead}. To set such events aside, ${LATE_TO}`;
 };
 
 /** The problem has no count, because the status shows one node's words for all, and a node may have only some partitions. */

@@ -27,6 +27,7 @@ export const LateEvent = object(
   },
   {
     ...keyAndValue,
+    aheadMs: described(integer, 'Present if the timestamp was more than five minutes ahead of the append: by how much'),
     isWithheld: described(boolean, 'Present if the caller may not read the source, and so gets no key or value'),
   },
 );

@@ -131,6 +131,10 @@ const stream = object(
       object({ measuredMs: integer, coveringMs: orNull(integer), topics: array(string) }),
       'The greatest delay of a recent late event, the `delayMs` that would have covered it if any can, and the topics that need it',
     ),
+    lateAheadMs: described(
+      integer,
+      'Present if a recent event was late because its timestamp was ahead of its append: the greatest such distance',
+    ),
     fullKeys: described(
       object(integers('keys', 'events')),
       'Present once events were skipped because their key was at a limit. `keys` have one of them in the list of skipped events',

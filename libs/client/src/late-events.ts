@@ -1,4 +1,5 @@
 import { NO_OFFSET, TidelineError } from '#kernel';
+import { aheadMsOf } from '#views';
 import { gatewayServiceV1 } from '#wire';
 import type { GatewayRouter } from './routing/gateway-router.js';
 
@@ -14,6 +15,8 @@ export interface ListedLateEvent {
   readonly timestamp: number;
   /** How far the stream's time had passed the event. It is 0 if the event came in time by its timestamp. */
   readonly lateMs: number;
+  /** Present if the timestamp was more than five minutes ahead of the append, by this much. */
+  readonly aheadMs?: number;
 }
 
 export const readLateEvents = async (
@@ -32,8 +35,9 @@ export const readLateEvents = async (
       (timeoutMs: number) => ({ ...page, timeoutMs }),
       null,
     );
-    for (const { partition, offset, key, value, type, late } of events) {
-      listed.push({ partition, offset, key, value, type, ...late! });
+    for (const { partition, offset, key, value, type, late, logTime } of events) {
+      const aheadMs = aheadMsOf({ timestamp: late!.timestamp, logTime });
+      listed.push({ partition, offset, key, value, type, ...late!, ...(aheadMs > 0 && { aheadMs }) });
       after = { partition, offset };
     }
     if (!more) break;

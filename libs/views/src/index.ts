@@ -72,7 +72,7 @@ export * from './streams/quiet-partitions.js';
 export type { StreamClock } from './streams/stream-clock.js';
 export type { StreamGraph } from './streams/stream-graph.js';
 export { STATE_SIZES } from './streams/state-table.js';
-export { LATE_RECENT_MS, lateDelayOf } from './streams/late-delays.js';
+export { LATE_RECENT_MS, lateAheadMsOf, lateDelayOf } from './streams/late-delays.js';
 export { LATE_EVENTS_MAX, lateEntriesOf } from './streams/late-list.js';
 export { waitingEntriesOf } from './streams/waiting-events.js';
 export { columnMover } from './streams/stream-columns.js';

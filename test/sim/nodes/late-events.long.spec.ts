@@ -130,6 +130,22 @@ test(
   }),
 );
 
+test(
+  'an event of a fast clock is listed as ahead by REST, the client and the command line',
+  onSeededNodes(async (cluster) => {
+    const [node] = await cluster.start({ nodes: 1, args: ['--topics=copy,out'], views: DELAYED });
+    await append(node, 0, -3_600_000);
+    await pause(120_000);
+    const ahead = { lateMs: 0, aheadMs: expect.closeTo(3_600_000, -4) };
+    const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
+    expect([(await listOf(node))[0], (await client.lateEvents('stream.direct'))[0]]).toMatchObject([ahead, ahead]);
+    expect((await cluster.tideline(node, 'view', 'late-events', 'stream.firsts')).stdout).toMatch(/ 0 +3\d{6}$/m);
+    expect((await cluster.tideline(node, 'view', 'describe', 'stream.firsts')).stdout).toMatch(
+      /^lateAhead +timestamps up to 3/m,
+    );
+  }),
+);
+
 const PAUSED = `
   import { events } from 'tideline/views';
   export const firsts = events('in').deduplicate(1000).to('out', { name: 'firsts', version: 1, lateTo: 'missing' });`;

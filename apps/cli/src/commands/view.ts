@@ -147,6 +147,7 @@ const streamLinesOf = ({
   lateEvents,
   lastLate,
   lateDelay,
+  lateAheadMs,
   lateTo,
   delayMs,
   fullKeys,
@@ -163,6 +164,7 @@ const streamLinesOf = ({
   lateEvents,
   ...(lastLate && { lastLate: lateText(lastLate) }),
   ...(lateDelay && { lateDelay: delayText(lateDelay) }),
+  ...(lateAheadMs !== undefined && { lateAhead: `timestamps up to ${lateAheadMs} ms ahead of their append` }),
   ...(fullKeys && { skippedAtKeyLimit: fullKeys.events }),
 });
 
@@ -286,17 +288,19 @@ const registerDeadLetterCommands = (view: Command): void => {
     .option('-n, --limit <n>', 'maximum number of events', LIST_LIMIT)
     .action(async (name: string, options: { limit: string }, command: Command) => {
       const events = await listedEvents<LateEvent>(command, pathOf(name, 'late-events'), options);
+      const hasAhead = events.some(({ aheadMs }) => aheadMs !== undefined);
       const format = formatOf(command);
       printRows(
         format,
         format === 'json'
           ? events.map((event) => ({ ...event }))
-          : events.map(({ position, type, key, timestamp, lateMs }) => ({
+          : events.map(({ position, type, key, timestamp, lateMs, aheadMs }) => ({
               position,
               type,
               key,
               timestamp: timeText(timestamp),
               lateMs,
+              ...(hasAhead && { aheadMs }),
             })),
       );
     });

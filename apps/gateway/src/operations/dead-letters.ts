@@ -64,7 +64,8 @@ export const deadLetterOperations = (services: ProtocolServices) => {
       summary: 'Lists the events that came too late for a stream, by partition and offset, paginated',
       description:
         'Each partition keeps its last 1,000, within 4 MiB. ' +
-        "`lateMs` says how far the stream's time had passed the event. It is 0 if the event came in time by its timestamp.",
+        "`lateMs` says how far the stream's time had passed the event. It is 0 if the event came in time by its timestamp. " +
+        'An event whose timestamp was more than five minutes ahead of its append has `aheadMs`.',
       query: PAGE_QUERY,
       answers: { 200: json('A page', pageOf({ events: array(ref('LateEvent')) })) },
       run: async ({ view, limit, cursor: given, timeoutMs }, { user, reserve }) => {

@@ -1,5 +1,5 @@
 import { confidential, type Clock } from '#kernel';
-import { LATE_RECENT_MS, lateDelayOf } from '#views';
+import { LATE_RECENT_MS, lateAheadMsOf, lateDelayOf } from '#views';
 import type { LateDelay, LateEvent } from '#wire';
 import type { HostedPartition } from './hosted-partition.js';
 
@@ -32,6 +32,13 @@ export class LateEvents {
     const countedAt = Math.max(logTime, this.grewAtMs);
     const isRecent = this.clock.wallMs() - countedAt < LATE_RECENT_MS;
     return { partition, offset, key: key === null ? null : confidential([target.topic], key), countedAt, isRecent };
+  }
+
+  /** How far the timestamps of the recent late events were ahead at most; 0 if none was. */
+  get aheadMs(): number {
+    const { last } = this;
+    if (last?.isRecent !== true) return 0;
+    return lateAheadMsOf(this.hosted.stream!.note.latePeaks ?? [], this.clock.wallMs() - last.countedAt);
   }
 
   /** The greatest delay of the recent late events; null if none was delayed. */

@@ -48,7 +48,7 @@ export const streamFiguresOf = (
   const all = [...newest.values()].map((hosted): StreamFigures => {
     const { partition, stream, sendProblem, handover, lateEvents } = hosted;
     const { lag, clock, waitsFor } = streamStatsOf(hosted, monotonicMs);
-    const { last: lastLate, delay: lateDelay } = lateEvents;
+    const { last: lastLate, delay: lateDelay, aheadMs: lateAheadMs } = lateEvents;
     const delayMs = hosted.streams?.writers.graph.delayMsUpTo(topic) ?? 0;
     const { keys, events } = stream.fullKeys;
     const fullKeys = keys + events > 0 && { keys, events };
@@ -60,6 +60,7 @@ export const streamFiguresOf = (
       ...(handover.versions && { handover: handover.versions }),
       ...(lastLate && { lastLate }),
       ...(lateDelay && { lateDelay }),
+      ...(lateAheadMs > 0 && { lateAheadMs }),
       ...(delayMs > 0 && { delayMs }),
       ...(fullKeys && { fullKeys }),
       ...(clock && { clock }),

@@ -26,5 +26,6 @@ export const mergeStreamFigures = (one: StreamFigures, other: StreamFigures): St
   ...(one.lateDelay &&
     other.lateDelay &&
     other.lateDelay.measuredMs > one.lateDelay.measuredMs && { lateDelay: other.lateDelay }),
+  ...(one.lateAheadMs && other.lateAheadMs && { lateAheadMs: Math.max(one.lateAheadMs, other.lateAheadMs) }),
   ...(one.waitsFor && other.waitsFor && other.waitsFor.seconds > one.waitsFor.seconds && { waitsFor: other.waitsFor }),
 });

@@ -15,16 +15,22 @@ const PLAIN_MS = [
 
 /**
  * The worst of the late events in a quarter of an hour from a log time on. `excessMs` is that of Lateness, and `ageMs` is the time from an
- * event's timestamp to its append to the stream's source.
+ * event's timestamp to its append to the stream's source. `aheadMs` is present if an event was late because its timestamp was that far ahead.
  */
-export type LatePeak = readonly [from: number, excessMs: number, ageMs: number];
+export type LatePeak = readonly [from: number, excessMs: number, ageMs: number, aheadMs?: number];
 
 /** Adds one event, and drops the peaks that are no longer recent. */
 export const withLatePeak = (peaks: readonly LatePeak[], event: LatePeak): readonly LatePeak[] => {
   const [[logTime, excessMs, ageMs], last] = [event, peaks.at(-1)];
   if (last === undefined || logTime >= last[0] + PERIOD_MS) return [...recentAt(peaks, logTime), event];
-  return [...peaks.slice(0, -1), [last[0], Math.max(last[1], excessMs), Math.max(last[2], ageMs)]];
+  const delay = [last[0], Math.max(last[1], excessMs), Math.max(last[2], ageMs)] as const;
+  const aheadMs = Math.max(last[3] ?? 0, event[3] ?? 0);
+  return [...peaks.slice(0, -1), aheadMs > 0 ? [...delay, aheadMs] : delay];
 };
+
+/** Returns how far the timestamps of recent late events were ahead at most, or 0. The last event was counted `agoMs` ago. */
+export const lateAheadMsOf = (peaks: readonly LatePeak[], agoMs: number): number =>
+  Math.max(0, ...recentAt(peaks, (peaks.at(-1)?.[0] ?? 0) + agoMs).map(([, , , aheadMs = 0]) => aheadMs));
 
 const recentAt = (peaks: readonly LatePeak[], logTime: number): LatePeak[] =>
   peaks.filter(([from]) => logTime - from < LATE_RECENT_MS + PERIOD_MS);

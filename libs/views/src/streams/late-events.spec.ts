@@ -10,7 +10,7 @@ import {
   type Events,
   type StreamOptions,
 } from '../index.js';
-import { lateDelayOf, withLatePeak, type LatePeak } from './late-delays.js';
+import { lateAheadMsOf, lateDelayOf, withLatePeak, type LatePeak } from './late-delays.js';
 import { LATE_BYTES_MAX, LATE_EVENTS_MAX } from './late-list.js';
 import { StreamDefinition } from './stream-definition.js';
 import { StreamGraph } from './stream-graph.js';
@@ -53,6 +53,49 @@ test.each<[string, Events<any>]>([
   expect(run(chain, [2])).toMatchObject({ listed, taken: [] });
   const taken = [{ key: 'k', type: 't', value: [2, 'x'], timestamp: NOW }];
   expect(run(chain, [2], { lateTo: 'late' })).toEqual({ ...run(chain, []), listed, taken });
+});
+
+const delayed = events(topic('in', { value: z.number(), delayMs: 5000 }));
+
+test.each<[string, Events<any>, boolean]>([
+  ['finalWindows', windows, true],
+  ['sessions', numbers.sessions(1000, { n: count() }), true],
+  ['joinWithin', numbers.joinWithin(numbers, 1000, (a, b) => a + b), true],
+  ['deduplicate with delayMs', delayed.deduplicate(1000), true],
+  ['a fold with delayMs', delayed.fold<number>({ initial: 0, on: (_, n, { emit }) => void emit(n) }), true],
+  ['deduplicate, which goes by arrival without delayMs', numbers.deduplicate(1000), false],
+  ['windows that have their own at', numbers.finalWindows({ sizeMs: 1000, at: () => NOW }, { n: count() }), false],
+])('an event of a fast clock is listed and set aside if its timestamp would have counted: %s', (_, chain, isLate) => {
+  const stream = toOut(chain, { lateTo: 'late' });
+  const views = testViews([stream], { now: NOW });
+  views.append('in', { key: 'k', value: 2, timestamp: NOW + 60 * MINUTE });
+  views.advance(MINUTE);
+  const listed = { key: 'k', value: 2, timestamp: NOW + 60 * MINUTE, lateMs: 0, aheadMs: 60 * MINUTE };
+  expect(views.lateEvents(stream)).toMatchObject(isLate ? [listed] : []);
+  expect([views.records('late').length, views.records(stream).length]).toEqual(isLate ? [1, 0] : [0, 1]);
+});
+
+test('the peaks keep for an hour how far timestamps were ahead', () => {
+  const all: LatePeak[] = [
+    [NOW, 0, -9000, 9000],
+    [NOW + 1, 5, 5],
+  ];
+  const peaks = all.reduce<readonly LatePeak[]>(withLatePeak, []);
+  expect([lateAheadMsOf(peaks, 0), lateAheadMsOf(peaks, 80 * MINUTE)]).toEqual([9000, 0]);
+});
+
+test.each([0, 5000])('with a delayMs of %d, a fast device in a backlog parts no visit of another key', (delayMs) => {
+  const taps = topic('in', { events: { tap: z.number() }, ...(delayMs > 0 && { delayMs }) });
+  const stream = toOut(events(taps).sessions(30_000, { n: count() }));
+  const views = testViews([stream], { now: NOW });
+  const from = NOW - 120 * MINUTE;
+  for (let i = 0; i < 60; i++) {
+    views.append(taps, { key: `user-${i % 2}`, value: i, timestamp: from + i * 1000 });
+    for (let n = 0; i === 30 && n < 20; n++)
+      views.append(taps, { key: 'fast', value: n, timestamp: from + 30 * MINUTE + n });
+  }
+  views.advance(MINUTE);
+  expect([views.records(stream).map(({ value }) => value!.n), views.lateEvents(stream)]).toEqual([[30, 30, 20], []]);
 });
 
 test('the list keeps the latest events within its count and its bytes, and lateTo gets all', () => {

@@ -119,6 +119,7 @@ const NO_TIME: FoldTime = {
   hasOwnTime: false,
   doubtsClocks: false,
   lateness: null,
+  isAhead: false,
   remembersFrom: 0,
   sentSessions: () => NO_SESSIONS,
 };
@@ -443,7 +444,8 @@ export class StreamChain {
       const { step } = this;
       const state = step.effect === 'none' ? this.read(key) : stateAfter(step);
       if (state === null) reportInitial();
-      const { now, delays, lateness } = this.time;
+      const { now, delays, lateness, isAhead } = this.time;
+      if (isAhead) late();
       if (lateness === null && state === null && event.timestamp + ttlMs + PUNCTUAL_MS < now - delays.maxMs) late();
       const seen = foldEventOf(event, now, emitter(next, event), late);
       try {

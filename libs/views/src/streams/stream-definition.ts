@@ -68,6 +68,8 @@ export class StreamDefinition extends ProjectionDefinition {
   readonly delaysAfter: (delays: Delays) => Delays;
   /** Whether a user's function may choose the timestamps of the stream's records. */
   readonly restamps: boolean;
+  /** Whether the state goes by the events' timestamps, or only by their order. It does neither if its call has the option `at`. */
+  readonly goesBy: 'timestamps' | 'order' | null;
   /** The declarations of the source and the written topics, as far as the stream was given them. */
   readonly declaredTopics: readonly DeclaredTopic[];
   private readonly openTable: FoldStep['openTable'];
@@ -100,6 +102,8 @@ export class StreamDefinition extends ProjectionDefinition {
     this.columns = fold?.columns ?? null;
     this.openTable = fold?.openTable;
     this.restamps = fold?.call === 'fold' || fold?.hasAt === true;
+    const isByOrder = fold?.call === 'fold' || fold?.call === 'deduplicate';
+    this.goesBy = fold === undefined || fold.hasAt === true ? null : isByOrder ? 'order' : 'timestamps';
     this.declaredTopics = [source.declared, stream.target, lateTo].filter(isDeclaredTopic);
     // A timer of a user's fold gives its records its own time.
     const ofUsers = (delays: Delays): Delays => (fold?.expired ? { ...delays, minMs: 0 } : delays);

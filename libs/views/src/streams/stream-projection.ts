@@ -13,6 +13,7 @@ import { FullKeys } from './full-keys.js';
 import { withLatePeak } from './late-delays.js';
 import { LateList } from './late-list.js';
 import { IN_TIME, latenessOf, toleranceMsOf, type Lateness } from './lateness.js';
+import { aheadMsOf } from './partition-time.js';
 import { SESSIONS_KEPT_MS, SentSessions } from './sent-sessions.js';
 import { ShownStates } from './shown-states.js';
 import { isTable, madeTable, storedSpansOf, storedStateOf } from './stored-states.js';
@@ -69,6 +70,7 @@ export class StreamProjection extends Projection implements FoldTime {
   private timerTime: number | null = null;
   private releasedTime: number | null = null;
   lateness: Lateness | null = null;
+  isAhead = false;
 
   constructor(
     override readonly definition: StreamDefinition,
@@ -365,6 +367,7 @@ export class StreamProjection extends Projection implements FoldTime {
   ): StreamEvent {
     const rule = this.clock?.rule ?? null;
     this.lateness = rule && IN_TIME;
+    this.isAhead = aheadMsOf(event) > 0 && rule !== null && this.missesTimestamps(rule.settings);
     if (rule === null || isReplayed || !rule.settings.reachesState) return event;
     const { timestamp, logTime } = event;
     const sendTime = this.releasedTime ?? this.passage.sendTimes?.[cursor.index] ?? this.now;
@@ -377,6 +380,13 @@ export class StreamProjection extends Projection implements FoldTime {
         this,
       );
     return event;
+  }
+
+  /** Whether a timestamp that the stream cannot go by may change a result. Without `delayMs`, the order is that of the log in any case. */
+  private missesTimestamps({ knowsFastClocks, isExact, isRestamped }: TimeSettings): boolean {
+    const { goesBy } = this.definition;
+    const dependsOnThem = goesBy === 'timestamps' || (goesBy === 'order' && isExact && !isRestamped);
+    return knowsFastClocks === true && this.doubtsClocks && dependsOnThem;
   }
 
   private notePassed(time: number): void {
@@ -404,7 +414,8 @@ export class StreamProjection extends Projection implements FoldTime {
     const isListed = this.lateness !== null || this.definition.lateTo !== null;
     if (isListed) this.late.add(record, cursor, lateMs);
     if (this.passage.causeOffset < this.note.sendsFrom) return record;
-    const peak = [this.at.logTime, lateMs, event.logTime - event.timestamp] as const;
+    const delay = [this.at.logTime, lateMs, event.logTime - event.timestamp] as const;
+    const peak = this.isAhead ? ([...delay, aheadMsOf(event)] as const) : delay;
     const latePeaks = isListed ? withLatePeak(this.note.latePeaks ?? [], peak) : undefined;
     const lastLate = { key: key && key.slice(0, KEY_CHARS_NOTED), offset, logTime: this.at.logTime };
     this.changeNote({ lateEvents: this.note.lateEvents + 1, lastLate, latePeaks });

@@ -53,6 +53,8 @@ export interface FoldTime {
   readonly doubtsClocks: boolean;
   /** The lateness of the event that is being applied. It is null under the rules of earlier releases, which have tests of their own. */
   readonly lateness: Lateness | null;
+  /** Whether that event is late because its timestamp comes from a fast clock. */
+  readonly isAhead: boolean;
   /** A session that was sent before this stream time may be forgotten. */
   readonly remembersFrom: number;
   /** Returns the sessions that were sent lately for the key. */
@@ -60,7 +62,7 @@ export interface FoldTime {
 }
 
 /** The last argument of the handlers of built-in folds. */
-export interface FoldContext extends Omit<FoldTime, 'sentSessions'> {
+export interface FoldContext extends Omit<FoldTime, 'sentSessions' | 'isAhead'> {
   sentSessions(): readonly Extent[];
   noteSent(session: Extent): void;
   /** True for a timer that has failed, and is run again only to find the members that were due. It must call no function of the user's. */

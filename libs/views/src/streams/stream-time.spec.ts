@@ -49,14 +49,14 @@ describe.each([
   });
 
   test.each([
-    ['a year', 365 * DAY, [3, 1]],
-    ['an hour', HOUR, [3, 1]],
-    ['two minutes', 2 * MINUTE, [2, 1, 1]],
-  ])('a timestamp that is %s ahead spoils no later event of its key', (_name, aheadMs, counts) => {
+    ['a year', 365 * DAY, [3, 1], 1],
+    ['an hour', HOUR, [3, 1], 1],
+    ['two minutes', 2 * MINUTE, [2, 1, 1], 0],
+  ])('a timestamp that is %s ahead spoils no later event of its key', (_name, aheadMs, counts, late) => {
     const chain = source.finalWindows({ sizeMs: MINUTE }, n);
     const steps = [NOW, NOW + aheadMs, after(SECOND), NOW + SECOND, after(MINUTE), NOW + MINUTE + SECOND, after(HOUR)];
     const { values, note } = run(chain, ...steps);
-    expect([values.map((window) => window.n), note.lateEvents]).toEqual([counts, 0]);
+    expect([values.map((window) => window.n), note.lateEvents]).toEqual([counts, late]);
   });
 
   test('windows by log time count every old event', () => {

@@ -8,6 +8,7 @@ import type { FoldedEvent } from '../projection/fold-view.js';
 import { projectionMapOptions } from '../projection/indexed-table.js';
 import { textOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
+import { aheadMsOf } from './partition-time.js';
 import type { StreamDefinition } from './stream-definition.js';
 import type { StreamRecord } from './stream-output.js';
 import { byPlace, type OutboxItem } from './stream-outbox.js';
@@ -29,6 +30,8 @@ export interface TestLateEvent {
   readonly offset: number;
   /** How far the stream's time had passed the event. It is 0 if the event came in time by its timestamp. */
   readonly lateMs: number;
+  /** Present if the timestamp was more than five minutes ahead of the append, by this much. */
+  readonly aheadMs?: number;
 }
 
 /** Returns the JSON text of a view's row. */
@@ -75,9 +78,11 @@ export class TestStream {
 
   get lateEvents(): TestLateEvent[] {
     const { events } = this.projection.late.page({ after: NO_OFFSET, limit: Infinity });
-    return events.map(({ key, type, value, offset, late }) => {
+    return events.map(({ key, type, value, offset, late, logTime }) => {
       const json = parseJson(value!, value!.toString());
-      return { key: textOfKey(key!), type, value: 'value' in json ? json.value : value, offset, ...late! };
+      const aheadMs = this.projection.doubtsClocks ? aheadMsOf({ timestamp: late!.timestamp, logTime }) : 0;
+      const event = { key: textOfKey(key!), type, value: 'value' in json ? json.value : value, offset };
+      return { ...event, ...late!, ...(aheadMs > 0 && { aheadMs }) };
     });
   }
 

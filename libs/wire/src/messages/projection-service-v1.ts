@@ -216,7 +216,11 @@ const stream = joined(
   joined(streamOf050, optionalField(LEVEL_OF.lateEvents, 'delayMs', u64)),
   joined(
     optionalField(LEVEL_OF.lateEvents, 'lateTo', text),
-    optionalField(LEVEL_OF.lateEvents, 'lateDelay', lateDelay),
+    joined(
+      optionalField(LEVEL_OF.lateEvents, 'lateDelay', lateDelay),
+      /** How far the timestamp of a late event in about the last hour was ahead of its append, at most. */
+      optionalField(LEVEL_OF.eventTimes, 'lateAheadMs', u64),
+    ),
   ),
 );
 export type StreamFigures = Decoded<typeof stream>;

@@ -14,7 +14,7 @@ import {
   type RecordHeader,
   type RecordInput,
 } from '#wire';
-import type { RemovedEntry, ParkedEvent } from '#views';
+import { aheadMsOf, type RemovedEntry, type ParkedEvent } from '#views';
 import type { EntryVersion } from '../history/entry-versions.js';
 import type { GatewayLimits } from '../gateway-options.js';
 
@@ -294,6 +294,8 @@ export const parkedEventToJson = (event: ListedDeadLetter, isJson: JsonCheck): s
   text += late
     ? `,"timestamp":${late.timestamp},"lateMs":${late.lateMs}`
     : `,"error":${JSON.stringify(error)},"attempts":${attempts}`;
+  const aheadMs = late ? aheadMsOf({ timestamp: late.timestamp, logTime }) : 0;
+  if (aheadMs > 0) text += `,"aheadMs":${aheadMs}`;
   if (event.place !== undefined) text += `,"place":${JSON.stringify(event.place)}`;
   if (event.isWithheld) text += ',"isWithheld":true';
   return `${text},${source ? `"topic":${JSON.stringify(source.topic)},"topicPartition":${source.partition}` : '"isRow":true'}}`;
