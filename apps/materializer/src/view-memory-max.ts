@@ -78,11 +78,12 @@ export class ViewMemoryMax {
 
   /** A log can commit faster than its views apply. Their backlog is expected to grow them as the last records did. */
   private pendingBytes(bytes: number): number {
-    let [offsets, backlog] = [0, 0];
+    let [offsets, backlog, unreadBytes] = [0, 0, 0];
     for (const { partitions } of this.views.values()) {
       for (const hosted of partitions) {
         if (hosted === null) continue;
         offsets += hosted.view.offset;
+        unreadBytes += hosted.unreadWaitingBytes;
         // A halted projection or a paused stream can keep its backlog for days, and does not grow meanwhile.
         if (hosted.projection !== null && hosted.backlog.isPaused.value) continue;
         backlog += Math.max(0, hosted.backlog.commitOffset - hosted.view.offset);
@@ -96,8 +97,11 @@ export class ViewMemoryMax {
         offsets: FADING * recent.offsets + offsets - last.offsets,
       };
     }
-    return Math.ceil(
-      (backlog * Math.max(0, this.recent.bytes)) / Math.max(backlog / BACKLOG_FACTOR_MAX, this.recent.offsets, 1),
+    return (
+      unreadBytes +
+      Math.ceil(
+        (backlog * Math.max(0, this.recent.bytes)) / Math.max(backlog / BACKLOG_FACTOR_MAX, this.recent.offsets, 1),
+      )
     );
   }
 

@@ -19,6 +19,8 @@ const THRESHOLDS = {
   derivedViews: [1, 'memory'],
   /** All accounts: views of external topics stop applying. */
   externalTopics: [1, 'memory'],
+  /** All accounts: a stream whose events wait for `delayMs` reads no further ones until the first is due. */
+  waitingEvents: [1, 'memory'],
   /** All accounts: the projection that builds the largest indexes halts. The margin lets a node start that was filled to `--memory-max`. */
   indexBuilds: [1.25, 'memory'],
   /** All accounts, and the growth that their backlog will bring: gateways refuse growing writes, and streams pause. */

@@ -46,7 +46,8 @@ export const streamFiguresOf = (
   const none = { to: target, lookups: chain.lookupViews, lag: isRejected ? null : 0, lateEvents: 0, problem: '' };
   const newest = new Map(partitions.filter(isOfStream).map((hosted) => [hosted.partition, hosted]));
   const all = [...newest.values()].map((hosted): StreamFigures => {
-    const { partition, stream, sendProblem, handover, lateEvents } = hosted;
+    const { partition, stream, sendProblem, waitingStall, handover, lateEvents } = hosted;
+    const problem = sendProblem?.message ?? waitingStall;
     const { lag, clock, waitsFor } = streamStatsOf(hosted, monotonicMs);
     const { last: lastLate, delay: lateDelay, aheadMs: lateAheadMs } = lateEvents;
     const delayMs = hosted.streams?.writers.graph.delayMsUpTo(topic) ?? 0;
@@ -56,7 +57,7 @@ export const streamFiguresOf = (
       ...none,
       lag,
       lateEvents: stream.note.lateEvents,
-      problem: sendProblem === null ? '' : `partition ${partition}: ${sendProblem.message}`,
+      problem: problem === null ? '' : `partition ${partition}: ${problem}`,
       ...(handover.versions && { handover: handover.versions }),
       ...(lastLate && { lastLate }),
       ...(lateDelay && { lateDelay }),

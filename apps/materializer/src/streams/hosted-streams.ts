@@ -42,6 +42,7 @@ import { TableRows } from './table-rows.js';
 import { PATIENCE_MS, Timekeeper } from './timekeeper.js';
 import { Upstream, type LocalWriters } from '../derived/upstream.js';
 import { VersionTurn } from './version-turn.js';
+import { WaitingLimit } from './waiting-limit.js';
 import type { DerivedViews } from '../derived/derived-views.js';
 import type { SourceHosts } from '../derived/source-hosts.js';
 import type { HostPlacement } from '../partition/placement.js';
@@ -114,6 +115,7 @@ export class HostedStreams implements LocalWriters {
     const identity = this.writerOf(stream.definition, target);
     const time = (hosted.streamTime = new Timekeeper(hosted, identity, parts, this));
     void new VersionTurn(hosted, parts, rounds, time).follow(this.host.held);
+    new WaitingLimit(hosted, parts, this).follow();
     const lead = new SenderLead(hosted, time, parts, this);
     const senders = stream.definition.writtenTopics.map(
       (topic) => new StreamSender(hosted, { ...identity, topic }, parts, this, lead),
@@ -125,6 +127,13 @@ export class HostedStreams implements LocalWriters {
       exhaustMap(() => parts.log.extent(target).catch(() => ({ lastOffset: NO_OFFSET }))),
     );
     hosted.subscriptions.add(ends.subscribe(({ lastOffset }) => backlog.committed(lastOffset)));
+  }
+
+  /** Returns the memory of the waiting events in all partitions that this host has of the stream. */
+  waitingBytesOf({ stream }: StreamPartition): number {
+    const own = [...this.host.hosted.values()].filter(({ definition }) => definition === stream.definition);
+    const partitions = own.flatMap((view) => view.partitions.filter(isOfStream));
+    return partitions.reduce((sum, each) => sum + each.stream.waiting.totalBytes, 0);
   }
 
   /** See SenderViews. */
@@ -220,9 +229,9 @@ const reasonOf = (
   earlier: TidelineError | null = null,
 ): TidelineError | null => {
   if (haltedError !== null) return haltedError;
-  if (sendProblem === null) return null;
+  if (lastingStall === null) return null;
   const message = `view ${source.view}, partition ${source.partition}: ${lastingStall}`;
-  return sendProblem.retriable || sendProblem === earlier
+  return sendProblem === null || sendProblem.retriable || sendProblem === earlier
     ? new TidelineError('not-ready', message)
     : lastingRefusal(message);
 };

@@ -150,6 +150,11 @@ export class WaitingEvents {
     return this.batches.size;
   }
 
+  /** The memory of the batches together with their entries, which are copies. */
+  get totalBytes(): number {
+    return 2 * this.bytes - this.heapBytes;
+  }
+
   get heapBytes(): number {
     return this.batches.size * BATCH_OVERHEAD_BYTES;
   }
