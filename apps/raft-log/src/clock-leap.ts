@@ -25,7 +25,8 @@ export interface LeapWitnesses {
 
 /**
  * Resolves if this start moves log time by at most the bound: because one of the node's logs is that recent, or because the cluster already
- * runs at that time. @throws (rejects) TidelineError `bad-option`
+ * runs at that time.
+ * @throws (rejects) TidelineError `not-ready`, so that a supervisor starts the node again, by when a time server may have set the clock
  */
 export const refuseClockLeap = async (witnesses: LeapWitnesses, leapMsMax: number): Promise<void> => {
   const { clockMs, copies } = witnesses;
@@ -39,7 +40,7 @@ export const refuseClockLeap = async (witnesses: LeapWitnesses, leapMsMax: numbe
   if (latest === 0 || (await witnesses.medians()).some(isNear)) return;
   const leapMs = clockMs - latest;
   throw new TidelineError(
-    'bad-option',
+    'not-ready',
     `this machine's clock says ${new Date(clockMs).toISOString()}, and the node's logs end at ${new Date(latest).toISOString()}. ` +
       `This start would move log time by ${roughDuration(leapMs)}, which is more than --clock-leap-max allows. That would end times to live ` +
       'and fire timers, and log time never goes back. Nothing was changed. If the clock is wrong, set it right. If the node was ' +

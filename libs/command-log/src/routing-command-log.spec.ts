@@ -586,3 +586,20 @@ test('a fetch of a committed offset that no replica gives fails at its deadline'
   const fetching = log.fetch(TARGET, firstOffset, { maxBytes: 1024, maxWaitMs: 0, isCommitted: true });
   expect(await time.until(errorOf(fetching))).toMatchObject({ code: 'not-ready' });
 });
+
+test("a process without a log node takes the median of the clocks from the cluster's descriptions", async () => {
+  const { time, cluster, log } = setUp();
+  await time.until(log.refresh());
+  // A node of an earlier release tells none.
+  expect(log.medianMs).toBeNull();
+  for (const aheadMs of [3_600_000, -3_600_000]) {
+    for (const node of cluster.nodes) {
+      const describeNode = Object.getPrototypeOf(node).describe.bind(node);
+      node.describe = async () => ({ ...(await describeNode()), medianMs: time.wallMs() + aheadMs });
+    }
+    await time.until(log.refresh());
+    await time.until(log.refresh());
+    expect(log.medianMs).toBe(time.wallMs() + aheadMs);
+  }
+  expect(log.describe()).not.toHaveProperty('medianMs');
+});
