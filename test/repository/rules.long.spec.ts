@@ -123,6 +123,15 @@ test('lint refuses the real clock and a shutdown hook in a server app', () => {
   expect(status).not.toBe(0);
 });
 
+test("lint refuses every way to read the machine's wall clock in a node", () => {
+  const readings = ['clock.wallMs()', 'Date.now()', 'new Date().getTime()'];
+  const lines = readings.map((reading, i) => `export const time${i} = ${reading};\n`);
+  write('apps/materializer/src/part.ts', `declare const clock: { wallMs(): number };\n${lines.join('')}`);
+  const { output } = run('oxlint/bin/oxlint', ['--deny-warnings', 'apps/materializer']);
+  expect(output).toContain('Use logTimeNow(clock)');
+  expect(output).toContain(`${readings.length} errors`);
+});
+
 describe('lint in the consensus core', () => {
   const forbidden: Record<string, string> = {
     'the clock': 'export const now = (): number => Date.now();\n',
@@ -143,8 +152,8 @@ describe('lint in the consensus core', () => {
 
     test(`${what} is not refused elsewhere`, () => {
       rmSync(join(tree, 'libs/raft'), { recursive: true, force: true });
-      write('libs/storage/src/thing.ts', text);
-      const { output } = run('oxlint/bin/oxlint', ['--deny-warnings', 'libs/storage']);
+      write('libs/client/src/thing.ts', text);
+      const { output } = run('oxlint/bin/oxlint', ['--deny-warnings', 'libs/client']);
       expect(output).toContain('0 errors');
     });
   }

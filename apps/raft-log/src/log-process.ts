@@ -366,6 +366,7 @@ export class LogProcess implements LogCopies, LogNodes {
   private get leapWitnesses(): LeapWitnesses {
     const { node, directory } = this;
     return {
+      // oxlint-disable-next-line no-restricted-properties -- The machine's clock is what the start judges.
       clockMs: node.wallClocks.wallMs(),
       copies: directory.copies(),
       openLog: ({ group, name }) => node.options.openLog(group, directory.groupDirectory(group, name), name),

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { PARTITIONS_MAX, asGroupId, type GroupId, type TidelineError } from '#kernel';
+import { PARTITIONS_MAX, VIEW_DEFAULTS, asGroupId, type GroupId, type TidelineError } from '#kernel';
 import { ReplicaCluster, textBatch, type ClusterMachine } from '../../replica/src/testing/index.js';
 import type { TopicEntry } from './records.js';
-import { MetadataNode, passing } from './testing/index.js';
+import { MetadataNode, beatOf, passing } from './testing/index.js';
 import type { TopicSpec } from './topics.js';
 
 /** The groups that have a folder on the machine's disk. */
@@ -277,5 +277,41 @@ describe('the metadata leader, managing topics,', () => {
     stop();
     await meta.create({ name: 'c' });
     expect(changes).toEqual([['a'], ['a', 'b']]);
+  });
+});
+
+describe('expiredSince is the log time of the topic', () => {
+  const HOUR_MS = 3_600_000;
+
+  /** Returns how far `expiredSince` is from the log time of the next write. */
+  const errorAfter = async (disturb: (topics: TopicCluster) => void): Promise<number> => {
+    const topics = new TopicCluster();
+    await topics.create({ name: 'abandoned', partitions: 1, view: VIEW_DEFAULTS });
+    const [group] = (await topics.create({ name: 'carts', partitions: 1, view: VIEW_DEFAULTS })).partitions;
+    topics.cluster.write('a', { group });
+    // The cluster gets its level from the nodes' reports.
+    for (const { id } of topics.cluster.machines) await passing(topics.cluster, topics.leading.leader.beat(beatOf(id)));
+    topics.cluster.time.pass(2000);
+    disturb(topics);
+    topics.cluster.elect(group);
+    topics.cluster.time.pass(3000);
+    const { leader, metadata } = topics.leading;
+    const unchanged = { copies: null, retention: null, regions: null, spread: null, reads: null };
+    await passing(topics.cluster, leader.alterTopic({ group, ...unchanged, expiredTo: 'abandoned' }));
+    return Math.abs(metadata.topics.get('carts')!.expiredSince! - topics.cluster.write('b', { group }).logTime);
+  };
+
+  test.each([HOUR_MS, -HOUR_MS])("if the clock of the metadata's leader is off by %d ms", async (offMs) => {
+    expect(await errorAfter(({ cluster }) => (cluster.elect(0).wallOffsetMs = offMs))).toBeLessThan(1000);
+  });
+
+  test('if all nodes have restarted with clocks that were set back', async () => {
+    const setBack = (topics: TopicCluster): void => {
+      const { machines } = topics.cluster;
+      for (const machine of machines) topics.crash(machine);
+      for (const machine of machines) machine.wallOffsetMs = -HOUR_MS;
+      for (const machine of machines) topics.restart(machine);
+    };
+    expect(await errorAfter(setBack)).toBeLessThan(2000);
   });
 });

@@ -1,4 +1,4 @@
-import type { Clock, Scheduler } from '#kernel';
+import { logTimeNow, type Clock, type Scheduler } from '#kernel';
 import type { Sample } from './histogram.js';
 import type { MetricName, Metrics } from './metrics.js';
 
@@ -159,7 +159,7 @@ export class MetricsHistory {
     }));
     const { clock } = this.time;
     const agoMs = this.lastMs === null ? 0 : clock.monotonicMs() - this.lastMs;
-    return { stepMs: HISTORY_STEP_MS, at: Math.round(clock.wallMs() - agoMs), series };
+    return { stepMs: HISTORY_STEP_MS, at: Math.round(logTimeNow(clock) - agoMs), series };
   }
 
   private put(name: HistoryName, of: string | null, at: number, value: number): void {

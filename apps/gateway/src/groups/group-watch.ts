@@ -1,5 +1,5 @@
 import type { GroupProgress, PartitionProgress } from '#api';
-import { LEVEL_OF, birthOf } from '#kernel';
+import { LEVEL_OF, birthOf, logTimeNow } from '#kernel';
 import { levelOfMember } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
@@ -151,7 +151,7 @@ export class GroupWatch {
       const waitsSinceMs = waits ? (earlier?.waitsSinceMs ?? nowMs) : null;
       standstills.set(name, { firstEndOffset, waitsSinceMs });
       if (waitsSinceMs === null || nowMs - waitsSinceMs < limits.groupStuckMs || noted.has(name)) continue;
-      const sinceMs = Math.round(time.clock.wallMs() - (nowMs - waitsSinceMs));
+      const sinceMs = Math.round(logTimeNow(time.clock) - (nowMs - waitsSinceMs));
       await groups.setbacks.put({ kind: 'stall', group, ...position, sinceMs });
     }
     return { generation, rejoinedMs, activeMs, standstills };

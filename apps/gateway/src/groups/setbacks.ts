@@ -1,5 +1,5 @@
 import type { PartitionOfTopic } from '#groups';
-import { GROUPS_TOPIC, LEVEL_OF, isTidelineError, type Offset } from '#kernel';
+import { GROUPS_TOPIC, LEVEL_OF, isTidelineError, logTimeNow, type Offset } from '#kernel';
 import { LINEARIZABLE } from '#view-reads';
 import { FAILURE_CHARS_MAX, type FailureReport } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
@@ -85,7 +85,7 @@ export class Setbacks {
     const stored = entry && (JSON.parse(entry.value.toString()) as Failure);
     const before = stored?.offset === offset ? stored : null;
     const earlierAttempts = before === null ? 0 : before.series === series ? before.earlierAttempts : before.attempts;
-    const lastMs = time.clock.wallMs();
+    const lastMs = logTimeNow(time.clock);
     await this.put({
       ...name,
       offset,

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CommandLog, Target } from '#command-log';
 import type { SinkTopic, SinkWriter, TopicSink, ValueEncoder } from '#kafka-log';
-import { LEVEL_OF, TidelineError, asOffset, isTidelineError, pause, waitAtMost } from '#kernel';
+import { LEVEL_OF, TidelineError, asOffset, isTidelineError, pause, waitAtMost, logTimeNow } from '#kernel';
 import type { OutletServices } from './outlet-services.js';
 import { isRefusal, type OutletGap, type OutletPosition, type OutletState, type StoredState } from './outlet-states.js';
 import { usesAppendTime } from '../kafka/config-table.js';
@@ -309,7 +309,7 @@ export class OutletRun {
       bytesMax: Math.min(target.batchBytesMax, BATCH_BYTES.max, share),
       isAppendTime: usesAppendTime(services.topics.known(this.topic.name) ?? this.topic),
       encode: this.encode,
-      expiringBefore: expiringBefore(target, services.time.clock.wallMs()),
+      expiringBefore: expiringBefore(target, logTimeNow(services.time.clock)),
     };
     const batches = new Map<PartitionProgress, OutletBatch>();
     for (const member of members) {

@@ -34,5 +34,5 @@ export const checkTarget = ({ partitions, hasEvents }: PublishedTopic, target: S
 };
 
 /** Returns the timestamp before which a record has less than a day left in Kafka, and less than half of the retention. */
-export const expiringBefore = ({ retentionMs }: SinkTopic, wallMs: number): number =>
-  wallMs - retentionMs + Math.min(DAY_MS, retentionMs / 2);
+export const expiringBefore = ({ retentionMs }: SinkTopic, nowMs: number): number =>
+  nowMs - retentionMs + Math.min(DAY_MS, retentionMs / 2);

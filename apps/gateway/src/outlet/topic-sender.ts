@@ -1,6 +1,14 @@
 import { originOf, type ClusterAdmin, type CommandLog, type LogTopic } from '#command-log';
 import type { TopicSink, TopicSinks, ValueEncoder } from '#kafka-log';
-import { RestartLoop, type AttemptEnd, type ErrorCode, type GroupId, type LoopAttempt, type Offset } from '#kernel';
+import {
+  RestartLoop,
+  logTimeNow,
+  type AttemptEnd,
+  type ErrorCode,
+  type GroupId,
+  type LoopAttempt,
+  type Offset,
+} from '#kernel';
 import type { NodeProblem, OutletStatus } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { OutletServices } from './outlet-services.js';
@@ -97,7 +105,7 @@ export class TopicSender implements RunOwner {
   get status(): OutletStatus {
     const { name } = this.topic;
     const times = (this.loop.run?.backlogs ?? []).map(({ pages }) => pages[0]?.logTime ?? Infinity);
-    const ageMs = Math.max(0, this.services.time.clock.wallMs() - Math.min(this.leftSince, ...times));
+    const ageMs = Math.max(0, logTimeNow(this.services.time.clock) - Math.min(this.leftSince, ...times));
     const state = this.problem === null ? 'following' : 'stopped';
     return { topic: name, sink: 'kafka', target: name, state, lagMs: 1000 * Math.floor(ageMs / 1000) };
   }

@@ -1,6 +1,6 @@
 import type { LogPorts, PlacedTransaction } from '#command-log';
 import type { TransactionPartitions, TransactionPlace } from '#groups';
-import { isTidelineError, type TransactionMarker } from '#kernel';
+import { isTidelineError, logTimeNow, type TransactionMarker } from '#kernel';
 import { encodeMarker } from '#wire';
 import type { GatewayTime } from '../service/gateway-options.js';
 
@@ -13,7 +13,7 @@ export class LogPartitions implements TransactionPartitions {
   async mark({ topic, topicId: id, partition }: TransactionPlace, marker: TransactionMarker): Promise<void> {
     const { log, cluster, time } = this.parts;
     try {
-      await log.append({ topic, id, partition }, encodeMarker(marker, time.clock.wallMs()));
+      await log.append({ topic, id, partition }, encodeMarker(marker, logTimeNow(time.clock)));
     } catch (error) {
       if (!isTidelineError(error, 'unknown-topic') && !isTidelineError(error, 'unknown-partition')) throw error;
       // A node that is behind may not know the topic yet. Only the present metadata prove that no marker is needed.

@@ -8,6 +8,7 @@ import {
   isTidelineError,
   newCountIn,
   pause,
+  logTimeNow,
   type TransactionMarker,
 } from '#kernel';
 import type { ApplyResult, KeyCommand } from '#maps';
@@ -153,7 +154,7 @@ export class RoundPartitions {
     const { log, limits, time } = this.parts;
     const records = parts.flatMap((part) => part.records);
     const batches = encodeRound(records, round, {
-      createTime: time.clock.wallMs(),
+      createTime: logTimeNow(time.clock),
       batchBytesMax: limits.batchBytesMax,
     });
     return log.append(targetOf(parts[0].place), batches, { timeoutMs, partitions: parts[0].partitions });

@@ -1,4 +1,4 @@
-import { confidential, type Clock } from '#kernel';
+import { confidential, logTimeNow, type Clock } from '#kernel';
 import { LATE_RECENT_MS, lateAheadMsOf, lateDelayOf } from '#views';
 import type { LateDelay, LateEvent } from '#wire';
 import type { HostedPartition } from './hosted-partition.js';
@@ -18,7 +18,7 @@ export class LateEvents {
     if (stream === null) return;
     let count = stream.note.lateEvents;
     applied.subscribe(() => {
-      if (stream.note.lateEvents > count) this.grewAtMs = clock.wallMs();
+      if (stream.note.lateEvents > count) this.grewAtMs = logTimeNow(clock);
       count = stream.note.lateEvents;
     });
   }
@@ -30,7 +30,7 @@ export class LateEvents {
     if (lastLate === undefined) return null;
     const { key, offset, logTime } = lastLate;
     const countedAt = Math.max(logTime, this.grewAtMs);
-    const isRecent = this.clock.wallMs() - countedAt < LATE_RECENT_MS;
+    const isRecent = logTimeNow(this.clock) - countedAt < LATE_RECENT_MS;
     return { partition, offset, key: key === null ? null : confidential([target.topic], key), countedAt, isRecent };
   }
 
@@ -38,14 +38,14 @@ export class LateEvents {
   get aheadMs(): number {
     const { last } = this;
     if (last?.isRecent !== true) return 0;
-    return lateAheadMsOf(this.hosted.stream!.note.latePeaks ?? [], this.clock.wallMs() - last.countedAt);
+    return lateAheadMsOf(this.hosted.stream!.note.latePeaks ?? [], logTimeNow(this.clock) - last.countedAt);
   }
 
   /** The greatest delay of the recent late events; null if none was delayed. */
   get delay(): LateDelay | null {
     const [{ stream, streams, target }, { last }] = [this.hosted, this];
     if (last?.isRecent !== true || stream === null || streams === null) return null;
-    const agoMs = this.clock.wallMs() - last.countedAt;
+    const agoMs = logTimeNow(this.clock) - last.countedAt;
     return lateDelayOf(stream.note.latePeaks ?? [], { topic: target.topic, graph: streams.writers.graph, agoMs });
   }
 }

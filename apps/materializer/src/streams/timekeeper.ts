@@ -7,6 +7,7 @@ import {
   retryDelayMs,
   toTidelineError,
   waitsFor,
+  logTimeNow,
   type Offset,
 } from '#kernel';
 import type { StreamClock, StreamProjection, TopicWriters } from '#views';
@@ -222,7 +223,7 @@ export class Timekeeper implements StreamTime {
     if (!isAfterOutage && wanted - this.eventsFrom > CLOCKS_APART_MS)
       this.own = { ...NO_HOLDUP, reason: HOLDUPS.clocks(this.hosted.target.topic, wanted - this.eventsFrom) };
     // A new leader's log time is ahead for a moment. After a handover, the stream goes by this host's clock meanwhile.
-    const wallTime = Math.min(host.clock.wallMs(), barrier.time);
+    const wallTime = Math.min(logTimeNow(host.clock), barrier.time);
     const { resumesAt = null, settings } = clock.rule ?? {};
     const isResumed = resumesAt !== null && settings?.delayMs === 0 && resumesAt <= wallTime && isAfterOutage;
     if (isResumed && clock.time < Math.min(wanted, wallTime)) await this.note('live', wallTime);
@@ -320,7 +321,7 @@ export class Timekeeper implements StreamTime {
     const { behindMs } = this.declared;
     if (waiting.events > 0 && behindMs === 0) return waiting.latestUpTo(Infinity);
     if (nextDue === Infinity || (clock.goesByLogTime && waiting.events === 0)) return null;
-    const reachable = Math.floor(Math.max(hosted.estimatedTime, host.clock.wallMs())) - behindMs;
+    const reachable = Math.floor(Math.max(hosted.estimatedTime, logTimeNow(host.clock))) - behindMs;
     const dueMs = nextDue - reachable;
     // A history must end once its events are recent, however far off the first timer is.
     if ((clock.mode === 'history' && !this.isBehindIntake) || dueMs <= 0)

@@ -1,4 +1,4 @@
-import { roughByteSize } from '#kernel';
+import { roughByteSize, logTimeNow } from '#kernel';
 import type { PartitionHost, StreamPartition } from '../partition/hosted-partition.js';
 import { after } from '../partition/scheduled.js';
 import type { TimekeeperParts } from './timekeeper.js';
@@ -58,7 +58,7 @@ export class WaitingLimit {
     if (bytes >= memory.bytesAt('writes') + IN_FLIGHT_BYTES)
       return `${taken} --memory-max. Nothing is lost, and it goes on when there is room: delete entries or topics, or raise --memory-max`;
     // A partition that is behind knows only an old log time. The clock decides nothing but the length of the pause.
-    const now = Math.max(hosted.estimatedTime, clock.wallMs());
+    const now = Math.max(hosted.estimatedTime, logTimeNow(clock));
     if (waiting.earliest + delayMs - now < LOOK_EVERY_MS) return null;
     return `${taken} --memory. Nothing is lost, and it goes on when the first of them is due. Declare a smaller delayMs, or raise --memory`;
   }

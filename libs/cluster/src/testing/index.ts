@@ -79,7 +79,7 @@ export class MetadataNode {
       node: machine.replica!,
       group: machine.group(0),
       directory: machine.openDirectory(),
-      clock: time,
+      clock: machine.replica!.clock,
       scheduler: time,
       program: THIS_PROGRAM,
       onOutdated: fail,

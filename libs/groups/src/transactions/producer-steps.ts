@@ -21,7 +21,7 @@ import { placeName, type GroupCommits, type TransactionPlace } from './transacti
  */
 export interface StepContext {
   readonly clusterId: string;
-  readonly wallMs: number;
+  readonly nowMs: number;
 }
 
 export interface InitRequest {
@@ -55,7 +55,7 @@ export const ownedBy = (record: ProducerRecord | null, caller: ProducerEpoch, at
 /** Gives the id to a producer, and aborts what its predecessor has left open. @throws TidelineError `producer-fenced` */
 export const initialised = (record: ProducerRecord | null, request: InitRequest, at: StepContext): ProducerRecord => {
   const { timeoutMs, current: previous = null } = request;
-  const { clusterId, wallMs: usedAtMs } = at;
+  const { clusterId, nowMs: usedAtMs } = at;
   if (record === null)
     return { producerId: OF_THIS_WRITE, epoch: 0, previous, timeoutMs, clusterId, usedAtMs, transaction: null };
   if (previous !== null && record.clusterId === clusterId) {
@@ -115,7 +115,7 @@ const begun = (record: ProducerRecord, at: StepContext): ProducerTransaction => 
   ...epochOf(record),
   number: OF_THIS_WRITE,
   decision: null,
-  startedAtMs: at.wallMs,
+  startedAtMs: at.nowMs,
   partitions: [],
   commits: [],
 });

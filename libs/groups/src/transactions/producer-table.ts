@@ -1,4 +1,4 @@
-import { TidelineError, type OpenTransaction } from '#kernel';
+import { TidelineError, logTimeNow, type OpenTransaction } from '#kernel';
 import type { CoordinatorTerm } from './coordinator-term.js';
 import { offsetChanges, withOvertaking } from './pending-offsets.js';
 import { checkCount, checkSize, OpenTransactionRoom, type ProducerLimits } from './producer-limits.js';
@@ -82,7 +82,7 @@ export class ProducerTable {
   }
 
   get context(): StepContext {
-    return { clusterId: this.parts.cluster.id, wallMs: this.parts.time.clock.wallMs() };
+    return { clusterId: this.parts.cluster.id, nowMs: logTimeNow(this.parts.time.clock) };
   }
 
   knows({ transactionalId, producerId, number }: OpenTransaction): boolean {
@@ -121,7 +121,7 @@ export class ProducerTable {
     const { limits } = this.parts;
     const before = this.records.get(id);
     if (next === before) return next;
-    const record = { ...next, usedAtMs: this.context.wallMs };
+    const record = { ...next, usedAtMs: this.context.nowMs };
     const { transaction } = record;
     const value = encodeProducer(record);
     const isOpen = transaction?.state === 'open';
@@ -209,7 +209,7 @@ export class ProducerTable {
   /** The wall clock carries a deadline across terms. A transaction from before a restore may lack records, so it is due at once. */
   private deadlineOf({ transaction, timeoutMs, clusterId }: ProducerRecord): number {
     const at = this.context;
-    const leftMs = Math.min(timeoutMs, transaction!.startedAtMs + timeoutMs - at.wallMs);
+    const leftMs = Math.min(timeoutMs, transaction!.startedAtMs + timeoutMs - at.nowMs);
     return this.parts.time.clock.monotonicMs() + (clusterId === at.clusterId ? leftMs : 0);
   }
 
@@ -238,7 +238,7 @@ export class ProducerTable {
       }).catch(() => (running.dueAtMs = Math.max(running.dueAtMs, time.clock.monotonicMs() + RETRY_MS)));
     }
     for (const [id, { usedAtMs }] of this.records) {
-      if (usedAtMs + limits.idleMsMax > time.clock.wallMs()) break;
+      if (usedAtMs + limits.idleMsMax > logTimeNow(time.clock)) break;
       if (!this.running.has(id) && !this.turns.has(id)) this.records.delete(id);
     }
   }
