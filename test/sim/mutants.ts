@@ -488,7 +488,7 @@ export const MUTANTS = {
   'fences-let-old-counts-pass': [
     {
       file: 'libs/replica/src/group/appends.js',
-      find: 'stated < count ? repartitioned(count) : null',
+      find: 'stated < count ? this.refusalOfOldCount(count) : null',
       replace: 'null',
     },
   ],

@@ -37,6 +37,12 @@ export const isHiddenKey = (key: Uint8Array, start = 0, end = key.length): boole
   return true;
 };
 
+const RECEIPT_KINDS = Buffer.from(KINDS.receipts + KINDS.scripts);
+
+/** Whether the key is that of a receipt, which proves that a write has taken effect. Time that its log has lost does not age a receipt. */
+export const isReceiptKey = (key: Uint8Array, start = 0, end = key.length): boolean =>
+  isHiddenKey(key, start, end) && RECEIPT_KINDS.includes(key[start + PREFIX.length]);
+
 /** Returns the owner of a hidden key, and any other key as it is. */
 export const ownerKeyOf = <Key extends Uint8Array>(key: Key): Key =>
   isHiddenKey(key) ? (key.subarray(HIDDEN_HEAD_BYTES) as Key) : key;

@@ -39,7 +39,7 @@ export const checkSpreadQuery = (size: number): void => {
   throw new TidelineError('request-too-large', message, { details: { limit, size } });
 };
 
-/** An idempotency key is remembered for this long after its write. */
+/** An idempotency key is remembered for this long after its write. Time in which its partition could not take writes does not count. */
 export const IDEMPOTENCY_KEY_MS = 5 * 60_000;
 
 /** The default of `--view-time-max`, the time that one call of a user's function may take. */

@@ -110,9 +110,11 @@ export const rightPartitionOf = ({ partitions, splits = [] }: Layout, key: Uint8
   return isMoved ? partitionOf(key, partitions) : chosen;
 };
 
-/** The error for a request that was made by an earlier count than `partitions`. */
-export const repartitioned = (partitions: number): TidelineError =>
-  new TidelineError('repartitioned', `the topic has ${partitions} partitions now`, { details: { partitions } });
+/** The error for a request that was made by an earlier count than `partitions`. A parent `hasOlderKeys` while it remembers idempotency keys from before its fence. */
+export const repartitioned = (partitions: number, more: { readonly hasOlderKeys?: true } = {}): TidelineError =>
+  new TidelineError('repartitioned', `the topic has ${partitions} partitions now`, {
+    details: { partitions, ...more },
+  });
 
 /** Returns the count that a `repartitioned` error names, or null for any other error. */
 export const newCountIn = (error: unknown): number | null =>

@@ -11,6 +11,8 @@ const SHOWN_CHARS_MAX = 128;
 
 /** The topic of consumer groups and producer ids. It is created on first use. */
 export const GROUPS_TOPIC = '__groups';
+/** The keys of that topic under which the coordinator keeps the answers of transactions begin with this text. */
+export const ANSWER_KEY_PREFIX = 'k/';
 
 /** The system's topics, present and future; the internal topics of Kafka, which tools would try to decode; and an unsafe member name. */
 const RESERVED_NAME =

@@ -164,6 +164,7 @@ export class ReplicaNode {
   readonly moveRates: MoveRates;
   readonly learnerWindow: LearnerWindow;
   readonly readerTurns: ReaderTurns;
+  readonly electionTimeoutMs: number;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** Linearizable reads by lease: the election timeout in ms, which followers promise. null: each waits for a heartbeat round. */
@@ -197,6 +198,7 @@ export class ReplicaNode {
     this.moveRates = new MoveRates(clock);
     this.learnerWindow = new LearnerWindow(this.groups, this.limits);
     this.readerTurns = new ReaderTurns(this.limits.readerReadsMax);
+    this.electionTimeoutMs = electionTimeoutMs;
     this.electionTicks = ticks(electionTimeoutMs);
     this.heartbeatTicks = ticks(options.heartbeatMs ?? HEARTBEAT_MS);
     this.groupTicks = new GroupTicks(this.groups, this.electionTicks, this.heartbeatTicks);

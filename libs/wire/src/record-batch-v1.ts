@@ -65,11 +65,11 @@ export const BatchFlag = { Control: 1, Packed: 2 } as const;
 
 /** The kinds of control batches. */
 export const ControlKind = {
-  /** First entry of a leader's term. No payload. */
+  /** First entry of a leader's term. For its payload, see outage-records.ts. */
   Noop: 1,
   /** Raft configuration; payload as libs/raft encodes it. */
   Configuration: 2,
-  /** Carries log time forward. No payload. */
+  /** Carries log time forward. It has a payload only after an outage: see outage-records.ts. */
   TimeRecord: 3,
   /** Opens a session; its id is this batch's offset. No payload. */
   OpenSession: 4,

@@ -25,6 +25,7 @@ import { RecordCursor } from './record-cursor.js';
  *
  *     Fence      u32 old count · u32 new count    in a parent. Later records are placed by the new count
  *     Birth      u32 old count · u32 new count    in a child. It ends after the parent's fence, and is stamped no earlier
+ *                · u8 1, since level 9            the time since the fence is lost for the child's receipts (outage-records.ts)
  *     Forwarded  u32 payloadCrc of a batch        in place of a producer's batch whose records went to the partitions of their keys. It has
  *                                                 that batch's session and number of offsets, so the producer's sequence advances
  */
@@ -45,6 +46,12 @@ export const batchChangesCount = (batch: Uint8Array): boolean =>
   batchIsFence(batch) || isKind(batch, 0, ControlKind.Birth);
 
 export const encodeCounts = ({ from, to }: SplitCounts): Buffer => new ByteWriter(8).u32(from).u32(to).finish();
+
+export const encodeBirth = (counts: SplitCounts, { losesTime }: { readonly losesTime: boolean }): Buffer =>
+  Buffer.concat([encodeCounts(counts), Buffer.from(losesTime ? [1] : [])]);
+
+export const birthLosesTime = (batch: Uint8Array): boolean =>
+  isKind(batch, 0, ControlKind.Birth) && batchControlPayload(batch)[8] === 1;
 
 /** Returns the counts of a fence or a birth. */
 export const batchCounts = (batches: Uint8Array, at = 0): SplitCounts => {

@@ -63,7 +63,7 @@ import type { TrialFailure } from './write-trial.js';
 export type MapViewOptions = ViewStateOptions &
   EntryWriterOptions &
   RecordCommandsOptions & {
-    /** The name by which the view knows its topic's erasures. Only a view with an archive needs it. */
+    /** The topic's name. A view with an archive knows its erasures by it, and that of the groups topic its answers. */
     readonly topic?: string;
   };
 
@@ -138,7 +138,7 @@ export class MapView {
     this.topic = options.topic ?? '';
     this.scans = new KeyScans(state);
     this.writer = new EntryWriter(state, this.scans, this.cursor, options);
-    this.retention = new ViewRetention(state, this.writer);
+    this.retention = new ViewRetention(state, this.writer, this.topic);
     this.commands = new RecordCommands(state, this.writer, this.retention, options);
   }
 
@@ -374,11 +374,13 @@ export class MapView {
   /** Returns false if the batch is applied only in part. */
   private applyBatch(bytes: Buffer, at: number, lastOffset: Offset, overdue: () => boolean): boolean {
     const { state, cursor, commands, retention } = this;
+    const isControl = batchIsControl(bytes, at);
+    if (isControl && !retention.applyLostTime(bytes.subarray(at), overdue)) return false;
     const logTime = Math.max(batchLogTime(bytes, at), state.logTime);
     state.logTime = asLogTime(logTime);
     state.results.time = state.logTime;
     this.writer.draft.logTime = logTime;
-    if (batchIsControl(bytes, at)) {
+    if (isControl) {
       if (batchControlKind(bytes, at) === ControlKind.Noop) this.rejectCutOff(batchFirstOffset(bytes, at));
       else if (!retention.applyControl(bytes, at, overdue)) return false;
     }

@@ -5,6 +5,7 @@ import {
   batchLastOffset,
   deletionOffsetAt,
   deletionStartAt,
+  lostMsIn,
   ttlRecordAt,
   type TtlRecord,
 } from '#wire';
@@ -12,13 +13,14 @@ import type { Slot } from '../memory/slot.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
 import type { ViewState } from '../state/view-state.js';
 import type { EntryWriter } from './entry-writer.js';
+import { keepReceipts } from './kept-receipts.js';
 
 const CLEAR_STEP_ENTRIES = 1000;
 
 /**
  * Applies the control batches that change a view's TTL or delete records (libs/wire retention-batches.ts). They touch only entries that are
  * alive, since hosts remove the expired ones at different times. A large view takes seconds, so the work can pause after each slot.
- * So can the command that removes all entries.
+ * So can the command that removes all entries, and the renewal of receipts after an outage.
  */
 export class ViewRetention {
   /** The offset of the last batch that removed entries or records of a compacted topic. Earlier snapshots may still have them. */
@@ -31,11 +33,21 @@ export class ViewRetention {
   constructor(
     private readonly state: ViewState,
     private readonly writer: EntryWriter,
+    private readonly topic: string,
   ) {}
 
   /** The `atMs` of the last change of the TTL; 0 if there was none. */
   get ttlChangedAtMs(): number {
     return this.state.changedTtl?.atMs ?? 0;
+  }
+
+  /** Applies the time that a control batch declares as lost, before the view takes that batch's log time. It pauses like `applyControl`. */
+  applyLostTime(batch: Buffer, overdue: () => boolean): boolean {
+    const { state, writer, topic } = this;
+    const lostMs = lostMsIn(batch, state.logTime);
+    if (lostMs === 0) return true;
+    this.unfinished ??= { digest: state.digest, steps: keepReceipts({ state, writer, topic }, lostMs) };
+    return this.finish(overdue);
   }
 
   /** Returns false if it has paused. It is then called again with the same batch. */

@@ -24,6 +24,7 @@ import {
   batchSourceTime,
   batchesOfTransaction,
   checkBatch,
+  encodeBirth,
   encodeCounts,
   isProducer,
   batchIsMarker,
@@ -134,7 +135,8 @@ export class Appends {
     let offsets = Math.max(1, fence.offset + 1 - group.uncommitted.lastOffset);
     for (; offsets > BIRTH_OFFSETS_MAX; offsets -= BIRTH_OFFSETS_MAX)
       batches.push(group.controlBatch(ControlKind.TimeRecord, undefined, BIRTH_OFFSETS_MAX));
-    return [...batches, group.controlBatch(ControlKind.Birth, encodeCounts(counts), offsets)];
+    const birth = encodeBirth(counts, { losesTime: group.workingTime.isRecorded });
+    return [...batches, group.controlBatch(ControlKind.Birth, birth, offsets)];
   }
 
   /** A lower count is refused only once the fence is committed, so the refusal proves that no leader will append the batch. */
@@ -142,7 +144,13 @@ export class Appends {
     const { state, uncommitted } = this.group;
     const count = state.split?.partitions ?? 0;
     if (uncommitted.changesCount || stated > count) return beingSplit();
-    return stated < count ? repartitioned(count) : null;
+    return stated < count ? this.refusalOfOldCount(count) : null;
+  }
+
+  /** Tells the writer whether this log still has idempotency keys from before its fence, and so must be asked about further repeats. */
+  private refusalOfOldCount(count: number): TidelineError {
+    const { sessions, split } = this.group.state;
+    return repartitioned(count, sessions.oldestKeyTime <= split!.logTime ? { hasOlderKeys: true } : {});
   }
 
   private rejectionOf(batch: Buffer): TidelineError | null {
@@ -218,7 +226,7 @@ export class Appends {
     // The session or idempotency key of a transaction is that of its last batch: without this one it has no effect.
     const last = batches.at(-1)!;
     const { sessions } = group.state;
-    const verdict = uncommitted.check(last, sessions) ?? sessions.check(last, logTime);
+    const verdict = uncommitted.check(last, sessions) ?? sessions.check(last, group.workingTime.timeOfCheck(logTime));
     const outside =
       verdict.kind !== 'duplicate' && batchIsTransactional(last)
         ? group.state.transactions.refusalOf(last, uncommitted.ofTransactions)
@@ -256,6 +264,7 @@ export class Appends {
       );
       return;
     }
+    group.workingTime.written(logTime);
     group.wake();
     const { firstOffset, term } = proposed;
     const { lastOffset } = uncommitted;

@@ -162,7 +162,9 @@ export class Checkpoints {
     }
     this.moving = true;
     const { limits, level } = group.host;
-    advanceBase(group.log, base, { to, now: group.state.logTime, limits, level }, (error, advanced) => {
+    // Only the present state knows all outages since the base.
+    const keysExpiredUpTo = group.state.sessions.keysExpiredUpTo(group.state.logTime);
+    advanceBase(group.log, base, { to, keysExpiredUpTo, limits, level }, (error, advanced) => {
       // The group has stopped, the log is unreadable, a snapshot has replaced the base, or idempotency keys hold the base back.
       if (error !== null || group.failure !== null || this.current !== base || advanced.offset === base.offset) {
         this.moving = false;

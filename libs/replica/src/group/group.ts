@@ -48,6 +48,7 @@ import { Outages } from './outages.js';
 import { PersistQueue } from './persist-queue.js';
 import type { BarrierCallback } from './read-barriers.js';
 import { Reads } from './reads.js';
+import { WorkingTime } from './working-time.js';
 import { logFailed } from './group-errors.js';
 
 /** The commit offset is saved this often while nothing is written, in election timeouts. */
@@ -105,6 +106,7 @@ export class Group extends GroupListeners {
   readonly reads = new Reads(this);
   private readonly members = new Members(this);
   private readonly outages = new Outages(this);
+  readonly workingTime = new WorkingTime(this);
 
   private commit: Offset;
   /** Log time of the batch at the commit offset, or an earlier one's. */
@@ -309,9 +311,12 @@ export class Group extends GroupListeners {
     this.updateCoreClock();
     this.core.step({ type: 'tick' });
     if (this.isLeader) {
-      this.logClock.now(this.configuration.voters);
       this.members.handOverWhenFull();
-      this.outages.leaderTick();
+      const takesWrites = this.outages.leaderTick() && this.isEstablishedLeader;
+      // A batch that Raft has made is stamped first, because its time must not be later than that of a record behind it.
+      if (takesWrites) this.catchUpWithCore();
+      const now = this.logClock.now(this.configuration.voters);
+      if (takesWrites) this.workingTime.tick(now);
     }
     this.repair.tick();
     this.checkpoints.tick();
@@ -442,12 +447,24 @@ export class Group extends GroupListeners {
     this.wake();
   }
 
-  /** Proposes batches and stamps them with their offsets, term and log time. */
-  propose(given: readonly Buffer[], logTime: LogTime): ProposeResult {
+  /** Proposes batches and stamps them with their offsets, term and log time. The record of an outage may go before them. */
+  propose(batches: readonly Buffer[], logTime: LogTime): ProposeResult {
+    this.recordOutage(logTime);
+    return this.proposeStamped(batches, logTime);
+  }
+
+  /** Proposes a time record if the group has not taken writes for a while, and its log does not say so yet. */
+  recordOutage(logTime: LogTime): void {
+    const lostMs = this.workingTime.lostMsAt(logTime);
+    const payload = this.outages.takeRecord(lostMs);
+    if (payload === null) return;
+    const proposed = this.proposeStamped([this.controlBatch(ControlKind.TimeRecord, payload)], logTime);
+    if (proposed.ok && lostMs > 0) this.workingTime.recorded(proposed.firstOffset, logTime);
+  }
+
+  private proposeStamped(given: readonly Buffer[], logTime: LogTime): ProposeResult {
     // The core's cache keeps the batches after their commit, and its limit counts only their lengths.
     const batches = given.map(detached);
-    const stall = this.outages.takeStall();
-    if (stall !== null) this.propose([this.controlBatch(ControlKind.TimeRecord, stall)], logTime);
     const proposed = this.core.proposeTogether(
       batches.map((bytes) => ({ recordCount: batchRecordCount(bytes), bytes })),
     );
@@ -524,15 +541,18 @@ export class Group extends GroupListeners {
 
   /** Encodes and stamps an entry that the core has made: the noop of a new term, or a configuration. */
   private encodeOwn({ kind, configuration, firstOffset, lastOffset, term }: Entry): Buffer {
-    const { logClock } = this;
+    const { logClock, workingTime } = this;
     const offsets = lastOffset - firstOffset + 1;
     // A revived group begins its term with a configuration.
     if (kind === 'noop' || offsets > 1) logClock.begin(this.uncommitted.logTime);
+    if (offsets > 1) workingTime.revived();
     const bytes =
       kind === 'noop'
         ? this.controlBatch(ControlKind.Noop, this.outages.beginTerm())
         : this.controlBatch(ControlKind.Configuration, encodeConfiguration(configuration!), offsets);
-    const logTime = logClock.now(this.configuration.voters);
+    const now = logClock.now(this.configuration.voters);
+    if (kind === 'noop') workingTime.recorded(firstOffset, now);
+    const logTime = workingTime.timeOfConfiguration(now);
     logClock.advance(logTime);
     stampBatch(bytes, { firstOffset, term, logTime, group: this.id });
     return bytes;

@@ -1,5 +1,5 @@
 import { LEVEL_OF, NO_NODE, nodeOfCopy, type Clock, type NodeId } from '#kernel';
-import { RETRY_MS_AFTER, encodeOutage } from '#wire';
+import { ALL_SINCE_LAST_BATCH, RETRY_MS_AFTER, encodeOutage } from '#wire';
 import type { Group } from './group.js';
 
 /** A shorter stall leaves an event within the second in which it counts as punctual. */
@@ -60,39 +60,47 @@ export class Outages {
     if (nodeOfCopy(this.leader) === node) this.end = 'restart';
   }
 
-  /** A leader takes no writes while the disks are full, or while appends wait and nothing is committed. */
-  leaderTick(): void {
+  /** A leader takes no writes while the disks are full, or while appends wait and nothing is committed. Returns whether it takes some. */
+  leaderTick(): boolean {
     const { appends, commitOffset: commit, host } = this.group;
     const nowMs = host.clock.monotonicMs();
     const isBlocked = (appends.pending > 0 && commit === this.commit) || appends.fullVoters().length > 0;
     this.commit = commit;
     this.blockedAtMs = isBlocked ? Math.min(this.blockedAtMs, nowMs) : Infinity;
     if (nowMs - this.blockedAtMs >= STALL_MS_MIN) this.stall = { fromMs: this.blockedAtMs, untilMs: nowMs };
+    return !isBlocked;
   }
 
   /** Returns the payload of a new term's noop. One without a payload stands for a restart. */
   beginTerm(): Uint8Array | undefined {
-    const { ticks, host, name } = this.group;
+    const { ticks, host, name, workingTime } = this.group;
     const end = ticks - this.handedOverAtTick < host.electionTicks ? 'handover' : this.end;
     [this.leader, this.end, this.blockedAtMs] = [name, 'silence', Infinity];
-    return end === 'restart' || !this.isUnderstood
-      ? undefined
-      : encodeOutage({ retryMs: RETRY_MS_AFTER[end], lastedMs: 0 });
+    const outage = { retryMs: RETRY_MS_AFTER[end], lastedMs: 0 };
+    if (workingTime.isRecorded) return encodeOutage({ ...outage, lostMs: ALL_SINCE_LAST_BATCH });
+    return end === 'restart' || !this.isUnderstood ? undefined : encodeOutage(outage);
+  }
+
+  /** Returns the payload of a time record that must come before the next batch, or null. `lostMs` is from `WorkingTime`. */
+  takeRecord(lostMs: number): Uint8Array | null {
+    const lastedMs = Math.max(this.takeStallMs(), lostMs);
+    if (lastedMs === 0) return null;
+    return encodeOutage({ retryMs: RETRY_MS_AFTER.stall, lastedMs, lostMs: lostMs > 0 ? lostMs : undefined });
   }
 
   /**
-   * Returns the payload of a time record that must come before the next batch, or null. The record takes an offset, so only the logs of
-   * streams get one, and only while producers may still be repeating their appends.
+   * Returns how long ago an unrecorded stall began, or 0. Its record takes an offset, so only the logs of streams get one for a short stall,
+   * and only while producers may still be repeating their appends.
    */
-  takeStall(): Uint8Array | null {
+  private takeStallMs(): number {
     const { host, state } = this.group;
     const { last } = host.stalls;
     const { fromMs, untilMs } = last.untilMs > this.stall.untilMs ? last : this.stall;
-    if (untilMs <= this.recordedAtMs) return null;
+    if (untilMs <= this.recordedAtMs) return 0;
     const nowMs = (this.recordedAtMs = host.clock.monotonicMs());
     if (nowMs - untilMs > RETRY_MS_AFTER.restart || !this.isUnderstood || !state.sessions.bookmarks.hasStreams)
-      return null;
-    return encodeOutage({ retryMs: RETRY_MS_AFTER.stall, lastedMs: Math.ceil(nowMs - fromMs) });
+      return 0;
+    return Math.ceil(nowMs - fromMs);
   }
 
   private get isUnderstood(): boolean {

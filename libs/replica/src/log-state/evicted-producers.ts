@@ -1,7 +1,7 @@
-import { ByteWriter, type ByteReader, type LogTime } from '#kernel';
+import { ByteWriter, type ByteReader } from '#kernel';
 import type { ProducerPosition } from '#wire';
 
-/** Log time after its last batch for which an evicted producer is remembered. Kafka's clients retry for two to five minutes by default. */
+/** Working time after its last batch for which an evicted producer is remembered. Kafka's clients retry for two to five minutes by default. */
 export const EVICTED_MS_MIN = 15 * 60_000;
 
 interface EvictedProducer extends ProducerPosition {
@@ -21,9 +21,9 @@ export class EvictedProducers {
   /** No producer was used before this log time. */
   private oldestUse = Number.POSITIVE_INFINITY;
 
-  /** Whether `countMax` producers are still remembered at this log time. */
-  isFull(countMax: number, at: LogTime): boolean {
-    return this.producers.size >= countMax && this.oldestUse + EVICTED_MS_MIN > at;
+  /** Whether `countMax` producers are still remembered, if those that were last used by this log time have expired. */
+  isFull(countMax: number, expiredUpTo: number): boolean {
+    return this.producers.size >= countMax && this.oldestUse > expiredUpTo;
   }
 
   find(id: number): ProducerPosition | undefined {
@@ -39,11 +39,12 @@ export class EvictedProducers {
     this.producers.delete(id);
   }
 
-  expire(now: LogTime): void {
-    if (this.oldestUse + EVICTED_MS_MIN > now) return;
+  /** Drops the producers that were last used at this log time or before. */
+  expireUpTo(time: number): void {
+    if (this.oldestUse > time) return;
     this.oldestUse = Number.POSITIVE_INFINITY;
     for (const [id, { logTime }] of this.producers) {
-      if (logTime + EVICTED_MS_MIN > now) {
+      if (logTime > time) {
         this.oldestUse = logTime;
         return;
       }

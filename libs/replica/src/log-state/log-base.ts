@@ -42,18 +42,23 @@ export const foldRun = (state: LogState, run: Uint8Array, to: Offset): void => {
 
 /**
  * Computes the base that the log would have if it were trimmed up to `to`, which is committed and durable. It changes nothing. It stops
- * earlier where the base would hold more than `snapshotKeysMax` idempotency keys that are unexpired at log time `now`.
+ * earlier where the base would hold more than `snapshotKeysMax` idempotency keys from after the log time `keysExpiredUpTo`.
  */
 export const advanceBase = (
   log: PartitionLog,
   base: LogBase,
-  options: { readonly to: Offset; readonly now: LogTime; readonly limits: ReplicaLimits; readonly level?: number },
+  options: {
+    readonly to: Offset;
+    readonly keysExpiredUpTo: number;
+    readonly limits: ReplicaLimits;
+    readonly level?: number;
+  },
   done: (error: Error | null, base: LogBase) => void,
 ): void => {
-  const { to, now, limits, level } = options;
+  const { to, keysExpiredUpTo, limits, level } = options;
   const state = LogState.decode(base.bytes, limits.sessions);
   const next = (): void => {
-    state.sessions.expireKeys(now);
+    state.sessions.expireKeysUpTo(keysExpiredUpTo);
     state.transactions.aborted.dropBefore(asOffset(state.lastOffset + 1));
     if (state.lastOffset >= to || state.sessions.idempotencyKeyCount > limits.snapshotKeysMax) {
       done(null, baseOf(state, level));

@@ -27,6 +27,7 @@ import {
   batchLastOffset,
   batchLogTime,
   batchTerm,
+  lostMsIn,
   TransactionTable,
   type FencePoint,
 } from '#wire';
@@ -80,7 +81,7 @@ export class LogState {
   /** Applies the next batch, given its header or, for a control batch, the whole batch. */
   apply(header: Uint8Array): void {
     assert(batchFirstOffset(header) === this.lastOffset + 1, 'batches are folded in order');
-    this.sessions.apply(header);
+    this.sessions.apply(header, lostMsIn(header, this.logTime));
     this.transactions.apply(header);
     this.configuration = configurationOf(header) ?? this.configuration;
     this.logTime = batchLogTime(header);

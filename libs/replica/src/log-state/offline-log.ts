@@ -1,4 +1,5 @@
 import {
+  LEVEL_OF,
   NO_NODE,
   TidelineError,
   asOffset,
@@ -11,7 +12,16 @@ import {
 } from '#kernel';
 import { encodeConfiguration } from '#raft';
 import type { PartitionLog, PersistRequest } from '#storage';
-import { ControlKind, batchLastOffset, encodeControlBatch, forEachBatch, stampBatch } from '#wire';
+import {
+  ALL_SINCE_LAST_BATCH,
+  ControlKind,
+  RETRY_MS_AFTER,
+  batchLastOffset,
+  encodeControlBatch,
+  encodeOutage,
+  forEachBatch,
+  stampBatch,
+} from '#wire';
 import type { Bookmarks } from './bookmarks.js';
 import { decodeCheckpoint, encodeCheckpoint } from './checkpoint-v1.js';
 import { baseOf, recoverState, type LogBase } from './log-base.js';
@@ -19,6 +29,7 @@ import { LogState } from './log-state.js';
 import { SESSION_LIMITS } from './session-table.js';
 
 const READ_BYTES = 1024 * 1024;
+const NO_BYTES = Buffer.alloc(0);
 /** The most offsets of one control batch. Kafka's batches count their offsets in 31 bits. */
 const BATCH_OFFSETS_MAX = 1_000_000_000;
 
@@ -28,6 +39,8 @@ export interface OfflineRevival {
   readonly offsets: number;
   /** The log time from which it continues; not before its last batch. */
   readonly logTime: LogTime;
+  /** The cluster's level. From LEVEL_OF.lostTime on, the time up to `logTime` ages no idempotency key, answer or receipt. */
+  readonly level?: number;
 }
 
 interface Stamp {
@@ -129,20 +142,26 @@ export class OfflineLog {
   }
 
   /** Makes this copy the only voter, as `Group.revive` does on a running node. */
-  async revive({ terms, offsets, logTime }: OfflineRevival): Promise<void> {
+  async revive({ terms, offsets, logTime, level = 0 }: OfflineRevival): Promise<void> {
     const term = asTerm(Math.max(this.log.state.term, this.state.lastTerm) + terms);
     const configuration = encodeConfiguration({ voters: [this.name], outgoing: [], learners: [] });
     const first = encodeControlBatch(ControlKind.Configuration, configuration, logTime);
-    await this.skip(offsets, { term, logTime });
+    const outage = { retryMs: RETRY_MS_AFTER.restart, lastedMs: 0, lostMs: ALL_SINCE_LAST_BATCH };
+    await this.skip(offsets, { term, logTime }, level >= LEVEL_OF.lostTime ? encodeOutage(outage) : NO_BYTES);
     await this.append([this.stamped(first, { term, logTime })]);
   }
 
-  /** Appends control batches that take this many offsets. */
-  private skip(offsets: number, stamp: Stamp): Promise<void> {
+  /** Appends control batches that take this many offsets. The first has the payload. */
+  private skip(offsets: number, stamp: Stamp, payload: Uint8Array = NO_BYTES): Promise<void> {
     const batches: Buffer[] = [];
     for (let skipped = 0; skipped < offsets; skipped += BATCH_OFFSETS_MAX) {
       const count = Math.min(BATCH_OFFSETS_MAX, offsets - skipped);
-      const batch = encodeControlBatch(ControlKind.TimeRecord, Buffer.alloc(0), stamp.logTime, count);
+      const batch = encodeControlBatch(
+        ControlKind.TimeRecord,
+        skipped === 0 ? payload : NO_BYTES,
+        stamp.logTime,
+        count,
+      );
       batches.push(this.stamped(batch, stamp, skipped));
     }
     return this.append(batches);

@@ -36,8 +36,9 @@ import {
   type ProducerPosition,
 } from '#wire';
 import { Bookmarks } from './bookmarks.js';
-import { EvictedProducers } from './evicted-producers.js';
+import { EVICTED_MS_MIN, EvictedProducers } from './evicted-producers.js';
 import { IdempotencyKeys, batchFacts, type BatchFacts } from './idempotency-keys.js';
+import { LostTime } from './lost-time.js';
 
 /** Batches of a session whose offsets are remembered; a power of two. A retry of one of them gets its offsets again. */
 export const SESSION_BATCHES_KEPT = 8;
@@ -46,11 +47,11 @@ export const SESSION_BATCHES_KEPT = 8;
 export interface SessionLimits {
   /** Beyond this number, the least recently used session is dropped. */
   readonly sessionsMax: number;
-  /** Log time after its last batch at which a session expires. */
+  /** Working time (lost-time.ts) after its last batch at which a session expires. */
   readonly sessionIdleMsMax: number;
   /** Beyond this number, a new key is rejected as `overloaded`; no key is dropped early. */
   readonly idempotencyKeysMax: number;
-  /** Log time after its batch at which a key expires. */
+  /** Working time after its batch at which a key expires. */
   readonly idempotencyKeyMsMax: number;
 }
 
@@ -93,16 +94,17 @@ interface Session {
 }
 
 /** The table without producers is written in the first version, which all programs read. */
-const FORMAT_VERSION = { sessions: 1, producers: 2, bookmarks: 3 };
+const FORMAT_VERSION = { sessions: 1, producers: 2, bookmarks: 3, lostTime: 4 };
 
 /**
  * Remembers the last batches of each session, so that a retried append takes effect once. The table is a function of the committed log
- * alone: expiry uses only log time, so every node has the same table after the same batches.
+ * alone: expiry uses only log time, less the time that the log declares as lost, so every node has the same table after the same batches.
  *
  * Serialised (little endian):
  *
- *     u8 version (1, 2 with producers, or 3 with bookmarks)
- *     version 3: bookmarks (bookmarks.ts)
+ *     u8 version (1, 2 with producers, 3 with bookmarks, or 4 with lost time)
+ *     version 4: lost time (lost-time.ts)
+ *     from version 3: bookmarks (bookmarks.ts)
  *     u32 sessions, oldest use first:  u64 id · from version 2: u32 high half · u32 last sequence · u64 log time ·
  *         SESSION_BATCHES_KEPT × (u64 first offset · u32 records, 0: no batch · u64 log time · u32 payload CRC)
  *     idempotency keys (idempotency-keys.ts)
@@ -114,6 +116,7 @@ export class SessionTable {
   readonly evicted = new EvictedProducers();
   private keys = new IdempotencyKeys();
   readonly bookmarks = new Bookmarks();
+  private readonly lostTime = new LostTime();
   /** No session was used before this log time. */
   private oldestUse = Number.POSITIVE_INFINITY;
 
@@ -139,6 +142,11 @@ export class SessionTable {
     return this.keys.size;
   }
 
+  /** The log time of the oldest idempotency key; Infinity if there is none. */
+  get oldestKeyTime(): number {
+    return this.keys.oldestLogTime;
+  }
+
   /** Checks a batch that would be appended at this log time. UncommittedBatches checks those whose session or key is uncommitted. */
   check(batch: Uint8Array, at: LogTime): SessionVerdict {
     const id = batchSessionLow(batch);
@@ -149,7 +157,7 @@ export class SessionTable {
     if (sequence === 0) return refused('bad-request', 'a batch of a producer needs a sequence from 1');
     if (isProducer(batchSessionHigh(batch))) return this.checkProducer(batch, at);
     const session = this.sessions.get(id);
-    if (session === undefined || session.logTime + this.limits.sessionIdleMsMax <= at) {
+    if (session === undefined || session.logTime <= this.sessionsExpiredUpTo(at)) {
       return refused('session-expired', `producer id ${id} is not known`);
     }
     const { lastSequence } = session;
@@ -164,7 +172,7 @@ export class SessionTable {
   private checkProducer(batch: Uint8Array, at: LogTime): SessionVerdict {
     const producer = this.sessions.get(batchSessionLow(batch));
     if (producer === undefined) return this.checkEvicted(batch, at);
-    if (producer.logTime + this.limits.sessionIdleMsMax <= at) return APPEND;
+    if (producer.logTime <= this.sessionsExpiredUpTo(at)) return APPEND;
     return followsProducer(batch, producer) ? APPEND : this.checkRepeated(batch);
   }
 
@@ -173,7 +181,7 @@ export class SessionTable {
     const position = this.evicted.find(batchSessionLow(batch));
     if (position === undefined) {
       const countMax = this.limits.sessionsMax * EVICTED_PER_SESSION;
-      if (!this.evicted.isFull(countMax, at)) return APPEND;
+      if (!this.evicted.isFull(countMax, this.lostTime.before(at, EVICTED_MS_MIN))) return APPEND;
       return refused('overloaded', `over ${countMax} producers have written lately, and none can be forgotten yet`);
     }
     if (followsProducer(batch, position)) return APPEND;
@@ -198,18 +206,18 @@ export class SessionTable {
   private checkKey(batch: Uint8Array, at: LogTime): SessionVerdict {
     const { keys, limits } = this;
     const known = keys.find(batch);
-    if (known !== null && known.logTime + limits.idempotencyKeyMsMax > at) return repeated(known, batch);
-    return keys.size < limits.idempotencyKeysMax || keys.oldestLogTime + limits.idempotencyKeyMsMax <= at
+    const expiredUpTo = this.keysExpiredUpTo(at);
+    if (known !== null && known.logTime > expiredUpTo) return repeated(known, batch);
+    return keys.size < limits.idempotencyKeysMax || keys.oldestLogTime <= expiredUpTo
       ? APPEND
       : refused('overloaded', `${keys.size} idempotency keys are remembered, and none can be forgotten yet`);
   }
 
-  /** Applies the next committed batch, given its header or, for a control batch, the whole batch. */
-  apply(header: Uint8Array): void {
+  /** Applies the next committed batch, given its header or, for a control batch, the whole batch. `lostMs` is the time that it declares as lost. */
+  apply(header: Uint8Array, lostMs = 0): void {
     const logTime = batchLogTime(header);
-    this.expireKeys(logTime);
-    this.expireSessions(logTime);
-    this.evicted.expire(logTime);
+    if (lostMs > 0) this.lostTime.add({ endedAt: logTime, lostMs });
+    this.expire(logTime);
     if (batchIsControl(header) && !batchIsForwarded(header) && !batchIsOwnControl(header)) {
       if (batchControlKind(header) === ControlKind.OpenSession) this.open(batchFirstOffset(header), logTime);
     } else if (batchHasBookmark(header)) this.bookmarks.apply(header);
@@ -252,26 +260,46 @@ export class SessionTable {
     return this.sessions.values().next().value;
   }
 
-  /** Drops the idempotency keys that have expired at this log time. */
-  expireKeys(now: LogTime): void {
-    this.keys.expireUpTo(now - this.limits.idempotencyKeyMsMax);
+  /** Returns the log time up to which the keys of batches have expired at the log time `now`. */
+  keysExpiredUpTo(now: LogTime): number {
+    return this.lostTime.before(now, this.limits.idempotencyKeyMsMax);
   }
 
-  private expireSessions(now: LogTime): void {
-    const { limits, sessions } = this;
-    while (this.oldestUse + limits.sessionIdleMsMax <= now) {
+  private sessionsExpiredUpTo(now: LogTime): number {
+    return this.lostTime.before(now, this.limits.sessionIdleMsMax);
+  }
+
+  /** Drops the idempotency keys with this log time or an earlier one. */
+  expireKeysUpTo(logTime: number): void {
+    this.keys.expireUpTo(logTime);
+  }
+
+  private expire(now: LogTime): void {
+    const keysUpTo = this.keysExpiredUpTo(now);
+    const sessionsUpTo = this.sessionsExpiredUpTo(now);
+    const evictedUpTo = this.lostTime.before(now, EVICTED_MS_MIN);
+    this.keys.expireUpTo(keysUpTo);
+    this.expireSessionsUpTo(sessionsUpTo);
+    this.evicted.expireUpTo(evictedUpTo);
+    this.lostTime.forgetUpTo(Math.min(keysUpTo, sessionsUpTo, evictedUpTo));
+  }
+
+  private expireSessionsUpTo(logTime: number): void {
+    while (this.oldestUse <= logTime) {
       const { oldest } = this;
       this.oldestUse = oldest?.logTime ?? Number.POSITIVE_INFINITY;
-      if (oldest !== undefined && oldest.logTime + limits.sessionIdleMsMax <= now) sessions.delete(oldest.id);
+      if (oldest !== undefined && oldest.logTime <= logTime) this.sessions.delete(oldest.id);
     }
   }
 
   /** Serialises the table, in pieces. */
   encode(): readonly Uint8Array[] {
     const writer = new ByteWriter(1024);
-    const hasBookmarks = this.bookmarks.size > 0;
+    const hasLostTime = !this.lostTime.isEmpty;
+    const hasBookmarks = hasLostTime || this.bookmarks.size > 0;
     const hasProducers = hasBookmarks || [...this.sessions.values()].some(({ high }) => high > 0);
-    writer.u8(FORMAT_VERSION[hasBookmarks ? 'bookmarks' : hasProducers ? 'producers' : 'sessions']);
+    if (hasLostTime) this.lostTime.write(writer.u8(FORMAT_VERSION.lostTime));
+    else writer.u8(FORMAT_VERSION[hasBookmarks ? 'bookmarks' : hasProducers ? 'producers' : 'sessions']);
     if (hasBookmarks) this.bookmarks.write(writer);
     writer.u32(this.sessions.size);
     for (const { id, high, lastSequence, logTime, batches } of this.sessions.values()) {
@@ -289,11 +317,13 @@ export class SessionTable {
   /** @throws TidelineError `malformed-frame` | `unsupported-version` */
   static decode(reader: ByteReader, limits: SessionLimits = SESSION_LIMITS): SessionTable {
     const version = reader.u8();
-    const hasBookmarks = version === FORMAT_VERSION.bookmarks;
+    const hasLostTime = version === FORMAT_VERSION.lostTime;
+    const hasBookmarks = hasLostTime || version === FORMAT_VERSION.bookmarks;
     const hasProducers = hasBookmarks || version === FORMAT_VERSION.producers;
     if (!hasProducers && version !== FORMAT_VERSION.sessions)
       throw new TidelineError('unsupported-version', `session table version ${version}`);
     const table = new SessionTable(limits);
+    if (hasLostTime) table.lostTime.read(reader);
     if (hasBookmarks) table.bookmarks.read(reader);
     for (let left = reader.u32(); left > 0; left--) {
       const session = {

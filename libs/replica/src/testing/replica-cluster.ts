@@ -38,6 +38,8 @@ export interface ReplicaClusterOptions {
   readonly nodes?: number;
   readonly groups?: readonly number[];
   readonly seed?: number;
+  /** The cluster's level. Default: that of the first release. */
+  readonly level?: number;
   readonly electionTimeoutMs?: number;
   readonly readLease?: boolean;
   readonly heartbeatMs?: number;
@@ -69,6 +71,8 @@ export class ClusterMachine {
   readonly disk: SimulatedDisk;
   /** Added to this machine's wall clock. */
   wallOffsetMs = 0;
+  /** Added to both of its clocks, as if the process had stood still for that long. */
+  stoppedMs = 0;
   replica: ReplicaNode | null = null;
   readonly fatal: Error[] = [];
   /** Reports of its process about damage, in order. */
@@ -122,8 +126,8 @@ export class ClusterMachine {
       after: (delayMs, task) => time.after(delayMs, alive(task)),
     };
     const clock: Clock = {
-      wallMs: () => time.wallMs() + this.wallOffsetMs,
-      monotonicMs: () => time.monotonicMs(),
+      wallMs: () => time.wallMs() + this.wallOffsetMs + this.stoppedMs,
+      monotonicMs: () => time.monotonicMs() + this.stoppedMs,
     };
     const { reserveBytes = 0 } = options;
     const reserve = new DiskReserve({ fs: this.disk, directory: 'data', scheduler, reserveBytes });
@@ -158,6 +162,7 @@ export class ClusterMachine {
       ...(options.scrub ? { scrub: options.scrub } : {}),
     });
     this.replica = replica;
+    replica.level = options.level ?? replica.level;
     for (const group of options.groups ?? [1]) this.open(group);
     replica.start();
   }
