@@ -136,6 +136,8 @@ export class RecordWriter {
   readonly seen: SeenOffsets;
   /** The look-ups of what the last description lacked, by `topic` or `topic/partition`. */
   private readonly lookUps = new WriteLookUps();
+  /** See `IdempotentWrite.parents`. */
+  private readonly forgetfulParents = new Set<string>();
   /** Counts the records without a key, which go to the partitions in turn. */
   private keylessRecords = 0;
 
@@ -226,6 +228,7 @@ export class RecordWriter {
     const bytes = writes.reduce((sum, { record }) => sum + recordBytes(record), 0);
     const outcome = await this.router.ask(gatewayServiceV1.transact, (timeoutMs) => ({ request, timeoutMs }), null, {
       attemptTimeoutMs: attemptMsFor(bytes, this.timeoutMs),
+      hasKey: true,
     });
     for (const write of outcome.writes) this.seen.note(write, write.offset);
   }
@@ -321,7 +324,8 @@ export class RecordWriter {
       const batch = this.encodeOnce(part.records, { idempotencyKey, span });
       return router.append({ topic, partition: part.partition }, batch, { acks, timeoutMs, partitions });
     };
-    return appendIdempotently(records, { layout: () => this.layoutOf(topic), place, append }, clock.wallMs());
+    const parents = { topic, forgetful: this.forgetfulParents };
+    return appendIdempotently(records, { layout: () => this.layoutOf(topic), place, append, parents }, clock.wallMs());
   }
 
   /** A caller's retry has another span or none, and must be recognised all the same. */

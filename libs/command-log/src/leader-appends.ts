@@ -13,6 +13,7 @@ import {
   batchSessionHigh,
   batchSessionLow,
   hasMisplacedKeys,
+  isIdempotencyKey,
   isProducer,
   packBatch,
   batchIsMarker,
@@ -80,6 +81,7 @@ export class LeaderAppends {
     return calls.onLeader(target, {
       timeoutMs,
       repeatable: batchSessionLow(batch) !== 0 || batchSessionHigh(batch) !== 0 || batchIsMarker(batch),
+      hasKey: isIdempotencyKey(batchSessionHigh(batch)),
       retriesSequenceGaps: !isProducer(batchSessionHigh(batch)),
       // A leader stamps the batch in place, and a log or socket may still hold the last attempt's bytes. So retries get a copy.
       run: async (node, group, attempt) => {

@@ -1,6 +1,7 @@
 import {
   META_GROUP,
   NO_NODE,
+  RepeatWindow,
   TidelineError,
   asNodeId,
   errorOfCall,
@@ -40,6 +41,8 @@ export interface Call<T> {
   readonly afterSilenceMs?: number;
   /** True if an attempt whose outcome is unknown may be repeated. */
   readonly repeatable: boolean;
+  /** True for a write that is repeatable only while the cluster remembers its idempotency key. */
+  readonly hasKey?: boolean;
   /** False if `sequence-gap` is left to the caller, which knows when the previous batch has arrived. Default true. */
   readonly retriesSequenceGaps?: boolean;
   /** `attempt` counts the attempts that reached a node, from 0. */
@@ -86,12 +89,14 @@ export class LeaderCalls {
     this.assertOpen();
     const deadline = this.clock.monotonicMs() + call.timeoutMs;
     const target = await this.lookUp(asked);
+    const window = call.hasKey === true ? new RepeatWindow(this.clock, call.timeoutMs) : null;
     let inDoubt = false;
     let reached = 0;
     let hints = 0;
     for (let attempt = 0; ;) {
       const remainingMs = deadline - this.clock.monotonicMs();
       let error: TidelineError;
+      window?.beginAttempt();
       try {
         return await this.attempt(
           target,
@@ -104,6 +109,7 @@ export class LeaderCalls {
       if (error.code === 'timeout' && call.afterSilenceMs !== undefined)
         return this.onLeader(target, { timeoutMs: call.afterSilenceMs, repeatable: call.repeatable, run: call.run });
       if (error.outcome === 'unknown') inDoubt = true;
+      window?.noteFailure(error);
       if (isRegionUnreachable(error)) void this.map.refresh();
       if (!this.mayRepeat(error, call)) throw errorOfCall(error, inDoubt, false);
       const leftMs = deadline - this.clock.monotonicMs();

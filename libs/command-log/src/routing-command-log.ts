@@ -139,10 +139,11 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
   );
 
   /** Group calls are safe to repeat, because the coordinator recognises a member by its id. */
-  readonly groups = forwarded(groupServiceV1, (callOn) =>
+  readonly groups = forwarded(groupServiceV1, (callOn, name) =>
     this.calls.onLeader(GROUPS, {
       timeoutMs: this.timeoutMs,
       repeatable: true,
+      hasKey: name === 'runInRound',
       run: (node) => callOn(node.groups),
     }),
   );

@@ -30,6 +30,7 @@ export * from './nearest-name.js';
 export * from './limited-lines.js';
 export * from './problem-codes.js';
 export * from './problem-log.js';
+export * from './repeat-window.js';
 export * from './restart-loop.js';
 export * from './retry-delay.js';
 export * from './returning-callers.js';

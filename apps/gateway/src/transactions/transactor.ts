@@ -1,5 +1,14 @@
 import { abilitiesOf, type CommandLog, type GroupCalls, type LogTopic } from '#command-log';
-import { LEVEL_OF, TidelineError, asOffset, isTidelineError, partitionOf, toTidelineError, type Rng } from '#kernel';
+import {
+  IDEMPOTENCY_KEY_MS,
+  LEVEL_OF,
+  TidelineError,
+  asOffset,
+  isTidelineError,
+  partitionOf,
+  toTidelineError,
+  type Rng,
+} from '#kernel';
 import type { RangeCondition, ViewQuery } from '#views';
 import { decodeOp, encodeTransactionRequest } from '#wire';
 import type { User } from '../access/user.js';
@@ -14,6 +23,7 @@ import { AwaitedResults } from '../service/writes/awaited-results.js';
 import { randomIdempotencyKey } from '../service/writes/long-transactions.js';
 import type { WritePath } from '../service/writes/write-path.js';
 import { ConsumedRecords } from './consumed-records.js';
+import { ANSWER_MARGIN_MS } from './round-decisions.js';
 import { planOf, topicNamesOf } from './round-plan.js';
 import { notRun } from './round-queue.js';
 import { checkTransaction, commandFailed, withFailedKey } from './transaction-checks.js';
@@ -204,7 +214,10 @@ export class Transactor {
     if (key === null)
       return { idempotencyKey: randomIdempotencyKey(rng), retryForMs: limits.writeTimeoutMs, digest: '' };
     const digest = digestOf(encodeTransactionRequest({ ...request, retryForMs: null, ranges: [] }));
-    return { idempotencyKey: digestOf(`${user.name}\0${key}`), retryForMs, digest };
+    // This gateway goes on repeating the caller's last attempt for its own timeout, of which the answer's margin covers only the default.
+    const beyondMarginMs = Math.max(0, limits.writeTimeoutMs - ANSWER_MARGIN_MS);
+    const repeatedMs = retryForMs === null ? null : Math.min(retryForMs + beyondMarginMs, IDEMPOTENCY_KEY_MS);
+    return { idempotencyKey: digestOf(`${user.name}\0${key}`), retryForMs: repeatedMs, digest };
   }
 
   /** Returns the results of the commands by their index among the writes. A request's records are adjacent in each partition. */

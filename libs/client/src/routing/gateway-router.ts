@@ -1,6 +1,7 @@
 import { Subject } from 'rxjs';
 import {
   NO_NODE,
+  RepeatWindow,
   TidelineError,
   errorOfCall,
   isRegionUnreachable,
@@ -24,6 +25,7 @@ import {
   batchSessionHigh,
   batchSessionLow,
   gatewayServiceV1,
+  isIdempotencyKey,
   type GatewayDescription,
   type GatewayAppendResponse,
   type RequestCall,
@@ -77,6 +79,8 @@ interface Call<Request, Response> {
   readonly prefer: () => readonly NodeId[];
   /** True if an attempt whose outcome is unknown may be repeated. */
   readonly repeatable: boolean;
+  /** True for a write that is repeatable only while the cluster remembers its idempotency key. */
+  readonly hasKey?: boolean | undefined;
   readonly timeoutMs: number;
   /** Time limit of one attempt, ms. */
   readonly attemptTimeoutMs?: number;
@@ -323,6 +327,8 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
         request: (timeoutMs) => ({ ...target, acks, timeoutMs, partitions, batch }),
         prefer: () => this.nearest([this.leaderOf(target)]),
         repeatable: batchSessionLow(batch) !== 0 || batchSessionHigh(batch) !== 0,
+        // A log refuses the batch of a producer id that it has forgotten, so only a key limits the repeats.
+        hasKey: isIdempotencyKey(batchSessionHigh(batch)),
         timeoutMs: options.timeoutMs,
       },
       (_gateway, attempt) => {
@@ -355,6 +361,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       readonly timeoutMs?: number;
       readonly attemptTimeoutMs?: number;
       readonly repeatable?: boolean;
+      readonly hasKey?: boolean;
       readonly kind?: string;
     } = {},
     only?: () => Gateway | undefined,
@@ -364,6 +371,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       request: typeof request === 'function' ? (request as (timeoutMs: number) => Request) : () => request,
       prefer: () => this.nearest(near ? [this.leaderOf(near), ...this.hostsOf(near)] : []),
       repeatable: options.repeatable ?? true,
+      hasKey: options.hasKey,
       timeoutMs: options.timeoutMs ?? this.options.timeoutMs,
       ...(options.attemptTimeoutMs !== undefined && { attemptTimeoutMs: options.attemptTimeoutMs }),
       ...(options.kind !== undefined && only === undefined && { kind: options.kind }),
@@ -378,6 +386,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     const { clock, rng } = this.options;
     const deadline = clock.monotonicMs() + call.timeoutMs;
     const avoided = new Set<Gateway>();
+    const window = call.hasKey === true ? new RepeatWindow(clock, call.timeoutMs) : null;
     let inDoubt = false;
     let detour: Gateway | null = null;
     let behindOpen: TidelineError | null = null;
@@ -389,7 +398,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       try {
         const { kind } = call;
         if (kind === undefined || this.near.length === 0) {
-          const response = await this.askOnce(gateway, call, deadline);
+          const response = await this.askOnce(gateway, call, deadline, window);
           answeredBy?.(gateway, attempt);
           return response;
         }
@@ -400,12 +409,13 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
             const other = this.chooseFor(call, { has: (each) => each === gateway || avoided.has(each) });
             return other === gateway ? null : other;
           },
-          ask: (each) => this.askOnce(each, call, deadline),
+          ask: (each) => this.askOnce(each, call, deadline, window),
         });
       } catch (thrown) {
         error = toTidelineError(thrown);
       }
       if (error.outcome === 'unknown') inDoubt = true;
+      window?.noteFailure(error);
       if (error.code === 'transaction-open') behindOpen = error;
       if (error.code === 'not-ready') notReady = error;
       const isUnanswered = error.message === NO_ANSWER;
@@ -422,6 +432,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
         if (!detour?.isOpen || detour === gateway) throw errorOfCall(error, inDoubt, false);
       }
       if (clock.monotonicMs() >= deadline) throw errorOfCall(last, inDoubt, true);
+      window?.assertOpen();
       this.learnFromError(error, gateway, avoided);
       const [pauseMs, leftMs] = [retryDelayMs(attempt, { rng }), Math.max(0, deadline - clock.monotonicMs())];
       const isTooLate = !inDoubt && leftMs - pauseMs < lastAttemptMsMin(call.timeoutMs);
@@ -447,12 +458,14 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     gateway: Gateway,
     call: Call<Request, Response>,
     deadline: number,
+    window: RepeatWindow | null,
   ): Promise<Response> {
     const { clock } = this.options;
     const connection = gateway.isOpen
       ? gateway.connection!
       : await this.within(deadline - clock.monotonicMs(), gateway.connect(), 'rejected');
     // Connecting has taken some of the time.
+    window?.beginAttempt();
     const remainingMs = deadline - clock.monotonicMs();
     const waitMs = call.repeatable ? Math.min(remainingMs, call.attemptTimeoutMs ?? ATTEMPT_TIMEOUT_MS) : remainingMs;
     return ask(connection, call.call, call.request(answerWithinMs(waitMs)), Math.max(1, waitMs));

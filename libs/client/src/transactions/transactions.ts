@@ -431,7 +431,7 @@ export class Transactions {
     const queries = ranges.size > 0 && { ranges: [...ranges.values()] };
     const request = { conditions, writes, consumed, idempotencyKey, retryForMs, allOrNothing, ...queries };
     const bytes = writes.reduce((sum, { record }) => sum + recordBytes(record), 0);
-    const options = { attemptTimeoutMs: attemptMsFor(bytes, timeoutMs) };
+    const options = { attemptTimeoutMs: attemptMsFor(bytes, timeoutMs), hasKey: idempotencyKey !== null };
     const ask = (sent: typeof request & { readonly joinsRound?: true }) =>
       router.ask(gatewayServiceV1.transact, (leftMs) => ({ request: sent, timeoutMs: leftMs }), near, options);
     if (writes.length === 0 || this.parts.level() < LEVEL_OF.joinedRounds) return ask(request);

@@ -48,6 +48,8 @@ type Place = IdempotentWrite<unknown>['place'];
 /** Gets the admitted records of a request into the log by the way that its options call for, also while their topic is split. */
 export class RecordAppends {
   readonly longTransactions: LongTransactions;
+  /** See `IdempotentWrite.parents`. */
+  private readonly forgetfulParents = new Set<string>();
 
   constructor(private readonly parts: WritePathParts) {
     this.longTransactions = new LongTransactions(parts);
@@ -136,6 +138,7 @@ export class RecordAppends {
     const write: IdempotentWrite<AppendResult> = {
       layout: () => topics.known(topic) ?? first,
       place,
+      parents: { topic, forgetful: this.forgetfulParents },
       append: async (part, partitions) => append({ topic, partition: part.partition }, part.records, partitions),
     };
     return (await appendIdempotently(records, write, logTimeNow(time.clock))).map(({ partition, indexes, end }) => ({
