@@ -152,8 +152,8 @@ describe('lint in the consensus core', () => {
 
     test(`${what} is not refused elsewhere`, () => {
       rmSync(join(tree, 'libs/raft'), { recursive: true, force: true });
-      write('libs/client/src/thing.ts', text);
-      const { output } = run('oxlint/bin/oxlint', ['--deny-warnings', 'libs/client']);
+      write('libs/backup/src/thing.ts', text);
+      const { output } = run('oxlint/bin/oxlint', ['--deny-warnings', 'libs/backup']);
       expect(output).toContain('0 errors');
     });
   }

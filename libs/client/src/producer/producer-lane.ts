@@ -5,6 +5,7 @@ import {
   assert,
   isRegionUnreachable,
   toTidelineError,
+  logTimeNow,
   type Clock,
   type Scheduler,
 } from '#kernel';
@@ -141,7 +142,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     private readonly port: AppendPort<Receipt>,
     private readonly options: LaneOptions,
   ) {
-    this.builder = new BatchBuilder(() => options.clock.wallMs(), FIRST_BATCH_BYTES, options.memory);
+    this.builder = new BatchBuilder(() => logTimeNow(options.clock), FIRST_BATCH_BYTES, options.memory);
     this.returning = options.awaitsCallers ? new ReturningCallers(options, () => this.schedule()) : null;
   }
 

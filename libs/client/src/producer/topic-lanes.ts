@@ -1,4 +1,4 @@
-import { TidelineError, rightPartitionOf, unknownTopic, type Layout } from '#kernel';
+import { TidelineError, rightPartitionOf, unknownTopic, logTimeNow, type Layout } from '#kernel';
 import { encodeBatch, keysOfRecord, recordInputsOf, type RecordInput } from '#wire';
 import type { AppendPort, AppendReceipt, BatchAcks } from './append-port.js';
 import { ProducerLane, type AppendCompletion, type LaneOptions, type StrandedRecords } from './producer-lane.js';
@@ -37,7 +37,9 @@ export class TopicLanes<Receipt extends AppendReceipt> {
     const lane = this.lanes[partition] ?? this.open(partition);
     const count = Array.isArray(records) ? records.length : 1;
     if (this.held === null) return this.owner.count(count, lane.add(records, options, done));
-    const copies = recordInputsOf(encodeBatch([records].flat(), { createTime: this.owner.laneOptions.clock.wallMs() }));
+    const copies = recordInputsOf(
+      encodeBatch([records].flat(), { createTime: logTimeNow(this.owner.laneOptions.clock) }),
+    );
     this.held.push({ partition, records: copies, done, ...options });
     this.owner.count(count, options.bytes);
   }
