@@ -228,7 +228,16 @@ export class GatewayServices implements ProtocolServices, OutletServices {
     };
     const { topics, records, recordsEnd, system } = this;
     this.peers = new GatewayPeers(ports, this.time, ids);
-    const groupParts = { system, topics, records, recordsEnd, level, peers: this.peers, time: this.time };
+    const groupParts = {
+      system,
+      topics,
+      records,
+      recordsEnd,
+      level,
+      limits: this.limits,
+      peers: this.peers,
+      time: this.time,
+    };
     this.groups = new Groups({ ...ports, ...groupParts, calls: ports.groups });
     this.replays = new DeadLetterReplays(this);
     const { leadership, consumers } = this.groups;

@@ -58,6 +58,7 @@ export const limitsOf = (options: TidelineOptions): Partial<GatewayLimits> => ({
   readTimeoutMs: options.requestTimeoutMs,
   transactionTimeoutMsMax: options.transactionTimeoutMax,
   groupStuckMs: options.groupStuckAfter,
+  kafkaOffsetsRetentionMs: options.kafkaOffsetsRetention,
 });
 
 /** The gateway serves all client protocols over a command log and views, which may be in this process or in others. */

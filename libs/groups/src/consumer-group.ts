@@ -22,6 +22,8 @@ export interface JoinRequest extends Omit<MemberRecord, 'id' | 'assignment'> {
   /** A new member must learn its id and rejoin with it, so that a lost answer leaves no duplicate member. */
   readonly needsKnownId: boolean;
   readonly protocolType: string;
+  /** True for a member of our own client, and absent for one of Kafka's. */
+  readonly isOwn?: true;
 }
 
 export interface Joined {
@@ -99,6 +101,7 @@ export class ConsumerGroup {
   private protocolType: string;
   private protocol: string | null;
   private leader: string | null;
+  private usedBy: GroupRecord['usedBy'];
   /** Members by id, in join order. */
   private readonly members = new Map<string, Member>();
   /** Ids that were handed out but have not joined yet, with their deadlines. */
@@ -113,7 +116,7 @@ export class ConsumerGroup {
   /** Resumes from the stored record. Every member's session timeout starts again. */
   constructor(record: GroupRecord, nowMs: number) {
     ({ generation: this.generation, protocolType: this.protocolType } = record);
-    ({ protocol: this.protocol, leader: this.leader } = record);
+    ({ protocol: this.protocol, leader: this.leader, usedBy: this.usedBy } = record);
     for (const member of record.members) {
       this.members.set(member.id, { ...member, waitsFor: null, sessionEndsAtMs: nowMs + member.sessionTimeoutMs });
     }
@@ -130,10 +133,12 @@ export class ConsumerGroup {
   }
 
   get record(): GroupRecord {
-    if (this.members.size === 0) return { ...NO_GROUP, generation: this.generation, protocolType: this.protocolType };
+    const { generation, protocolType, usedBy } = this;
+    if (this.members.size === 0) return { ...NO_GROUP, generation, protocolType, usedBy };
     return {
-      generation: this.generation,
-      protocolType: this.protocolType,
+      generation,
+      protocolType,
+      usedBy,
       protocol: this.protocol,
       leader: this.leader,
       assigned: this.current === 'stable',
@@ -177,6 +182,7 @@ export class ConsumerGroup {
       this.pendingIds.set(newMemberId, nowMs + request.sessionTimeoutMs);
       throw new TidelineError('member-id-required', 'join again with this id', { details: { memberId: newMemberId } });
     }
+    this.usedBy = request.isOwn ? 'tideline' : (this.usedBy ?? 'kafka');
     const id = memberId === '' ? newMemberId : memberId;
     const member: Member = {
       id,

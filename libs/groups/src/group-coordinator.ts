@@ -179,7 +179,12 @@ export class GroupCoordinator {
 
   private open(name: string): Promise<LiveGroup> {
     if (this.groups.size >= GROUPS_MAX)
-      return Promise.reject(new TidelineError('overloaded', `${GROUPS_MAX} groups have members: there can be no more`));
+      return Promise.reject(
+        new TidelineError(
+          'overloaded',
+          `at most ${GROUPS_MAX} groups can have members at once: stop the consumers of another`,
+        ),
+      );
     const opened = this.takeOver(name);
     this.groups.set(name, opened);
     opened.catch(() => {

@@ -1,7 +1,7 @@
 /**
  * The stored state of a consumer group, as JSON under `g/GROUP`:
  *
- *     {"generation":3,"protocolType":"consumer","protocol":"range","leader":"app-1","assigned":true,
+ *     {"generation":3,"protocolType":"consumer","protocol":"range","leader":"app-1","assigned":true,"usedBy":"kafka",
  *      "members":[{"id":"app-1","instanceId":null,"clientId":"app","clientHost":"10.0.0.7","sessionTimeoutMs":45000,
  *                  "rebalanceTimeoutMs":300000,"protocols":[{"name":"range","metadata":BASE64}],"assignment":BASE64}]}
  *
@@ -16,6 +16,11 @@ export interface GroupRecord {
   readonly leader: string | null;
   readonly assigned: boolean;
   readonly members: readonly MemberRecord[];
+  /**
+   * `kafka` while only Kafka's clients have used the group, which lets it expire. Any other use makes it `tideline` for good.
+   * Releases before 0.7.0 did not store this, so their groups have neither until a member joins.
+   */
+  readonly usedBy?: 'kafka' | 'tideline' | undefined;
 }
 
 export interface MemberRecord {

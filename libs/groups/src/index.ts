@@ -13,7 +13,7 @@ export {
 } from './transactions/producer-coordinator.js';
 export { PRODUCER_LIMITS, type ProducerLimits } from './transactions/producer-limits.js';
 export type { ProducerEpoch, TransactionState } from './transactions/producer-record.js';
-export { stillCounts } from './transactions/pending-offsets.js';
+export { CLAIM_MS_MIN, pendingPrefixOf, stillCounts } from './transactions/pending-offsets.js';
 export { placeName } from './transactions/transaction-ports.js';
 export type { TermParticipant } from './transactions/sweep.js';
 export type {

@@ -27,7 +27,7 @@ await kafka.admin().createTopics({ topics: [{ topic: 'prices', numPartitions: 1,
 const producer = kafka.producer({ idempotent: true });
 await producer.connect();
 const [{ baseOffset }] = await producer.send({ topic: 'prices', messages: KAFKA_RECORDS });
-// The consumer stays in its group, because the offsets of an empty group expire after a week.
+// The consumer stays in its group, because that release lets the offsets of an empty group expire after a week.
 const consumer = kafka.consumer({ groupId: GROUP.name });
 await consumer.subscribe({ topic: 'prices', fromBeginning: true });
 await new Promise((resolve) => void consumer.run({ autoCommit: false, eachMessage: async () => resolve(null) }));

@@ -8,8 +8,8 @@ import { clockAt, startReleaseNode, unpack, type ReleaseNode } from '../release-
 import { beginPayment, connectProducer, writeViews } from './contents.js';
 import { Shop } from './shop.js';
 
-/** Some hours after the folder was written. Its empty consumer group expires within a week. */
-const CLOCK = clockAt('2026-12-30T06:00:00Z');
+/** A month after the folder was written, and so past the expiry that the release gave its empty consumer group. */
+const CLOCK = clockAt('2027-01-30T06:00:00Z');
 
 /** The folder was left by a node that was killed. Each test goes on from the one before it. */
 describe('a data folder of release 0.4.0', () => {

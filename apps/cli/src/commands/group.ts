@@ -12,6 +12,10 @@ when its members, Kafka's too, commit nothing for the nodes' --group-stuck-after
 while records wait. The status and the console say so until it moves. Only
 readers of the topic see the error and the record.`;
 
+const DELETE_NOTES = `
+A group stays until it is deleted. Only one that nothing but Kafka's clients have
+used expires, after the nodes' --kafka-offsets-retention.`;
+
 const pathOf = (group: string): string => `/v1/groups/${encodeURIComponent(group)}`;
 
 const printSetback = ({ topic, partition, committedOffset, stuckSince, failure }: PartitionProgress): void => {
@@ -123,6 +127,7 @@ export const registerGroupCommands = (program: Command): void => {
     .command('delete')
     .description('delete a group and its offsets; the group must have no members')
     .argument('<group>')
+    .addHelpText('after', DELETE_NOTES)
     .action(async (name: string, _options: unknown, command: Command) => {
       await asWrite(askRest(command, 'DELETE', pathOf(name)));
       console.log(`group ${name} is deleted`);

@@ -14,6 +14,7 @@ import { GroupCoordinator, type GroupRecord, type StoredGroup } from '#groups';
 import type { FailureReport } from '#wire';
 import { SYSTEM_USER, type User } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
+import type { GatewayLimits } from '../service/gateway-options.js';
 import type { RecordReader } from '../service/records/record-reader.js';
 import type { RecordsEnd } from '../service/records/records-end.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
@@ -21,6 +22,7 @@ import { AddedPartitions } from './added-partitions.js';
 import { assignedTo } from './assignments.js';
 import { GroupLeadership, type LeadershipParts } from './group-leadership.js';
 import { GroupOffsets, positionOf, type TopicOffset, type TopicPartition } from './group-offsets.js';
+import { GroupRetention } from './group-retention.js';
 import { HeldChildren } from './held-children.js';
 import { ReplayQueue } from './replay-queue.js';
 import { Setbacks, type Setback } from './setbacks.js';
@@ -33,6 +35,7 @@ export interface GroupsParts extends LeadershipParts {
   readonly records: RecordReader;
   readonly recordsEnd: RecordsEnd;
   readonly level: ClusterLevel;
+  readonly limits: GatewayLimits;
   /** Undefined if the log is not a Tideline cluster. */
   readonly calls: GroupCalls | undefined;
 }
@@ -61,21 +64,24 @@ export class Groups {
   readonly children: HeldChildren;
   /** The coordinator's side of members' calls. Null if there is no coordinator. */
   readonly consumers: MemberCalls | null = null;
+  private readonly retention: GroupRetention;
   private knownProblems: readonly ClusterProblem[] = [];
 
   constructor(private readonly parts: GroupsParts) {
-    const { system, topics, time, calls } = parts;
-    this.store = new ViewGroupStore(system);
+    const { system, topics, level, limits, time, calls } = parts;
+    this.store = new ViewGroupStore(system, level);
     this.offsets = new GroupOffsets(this.store, topics);
     this.replays = new ReplayQueue(system);
     this.setbacks = new Setbacks(parts, this.replays);
     this.children = new HeldChildren(parts.records);
     const leadership = (this.leadership = new GroupLeadership(parts));
+    const retention = (this.retention = new GroupRetention({ system, store: this.store, leadership, limits, time }));
     if (calls === undefined) return;
+    retention.start();
     this.coordinator = new GroupCoordinator({ store: this.store, leadership, time });
     const coordinating = { ...parts, coordinator: this.coordinator, offsets: this.offsets };
     this.added = new AddedPartitions(coordinating);
-    this.consumers = new TopicConsumers({ ...coordinating, added: this.added, children: this.children });
+    this.consumers = new TopicConsumers({ ...coordinating, retention, added: this.added, children: this.children });
   }
 
   /** @throws TidelineError `forbidden` · `bad-request` */
@@ -168,13 +174,17 @@ export class Groups {
     await this.setbacks.noteFailure(await this.offsets.placeOf(report), report);
   }
 
-  /** Sets the offsets of an empty group, creating the group if needed. @throws (rejects) `group-not-empty` · `unknown-topic` … */
+  /**
+   * Sets the offsets of an empty group, creating the group if needed. It then stays until it is deleted, whichever client comes to use it.
+   * @throws (rejects) `group-not-empty` · `unknown-topic` · `no-room` …
+   */
   async reset(user: User, group: string, offsets: readonly TopicOffset[]): Promise<void> {
     this.allow(user, group);
     for (const { topic } of offsets) user.allowAll('read', topic);
     const commits = await this.offsets.commitsOf(offsets);
+    await this.retention.admit(group);
     const { record, version } = await this.empty(group);
-    await this.store.change(group, version, { record, commits });
+    await this.store.change(group, version, { record: { ...record, usedBy: 'tideline' }, commits });
     const isReset = (it: Setback): boolean => commits.some((commit) => partitionName(commit) === partitionName(it));
     await this.setbacks.remove((await this.setbacks.list(group)).filter(isReset));
   }
@@ -202,6 +212,7 @@ export class Groups {
 
   close(): void {
     this.leadership.close();
+    this.retention.close();
     this.coordinator?.close();
     this.added?.close();
   }

@@ -1,5 +1,12 @@
 import { GROUPS_TOPIC, NO_OFFSET, TidelineError, type Offset } from '#kernel';
-import { placeName, stillCounts, type GroupCommits, type PartitionOfTopic, type SentOffset } from '#groups';
+import {
+  CLAIM_MS_MIN,
+  placeName,
+  stillCounts,
+  type GroupCommits,
+  type PartitionOfTopic,
+  type SentOffset,
+} from '#groups';
 import type { Consistency } from '#view-reads';
 import { encodeOp } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
@@ -13,9 +20,6 @@ import type { SystemServices } from '../service/system-services.js';
  *
  * A command that changes no score keeps the entry's version. So the transactions of a group's members do not fail each other's conditions.
  */
-
-/** Claims outlast the longest timeout that a producer can ask for. A renewal gives them twice this time. */
-const LIFE_MS_MIN = 2 ** 31;
 
 export const claimsKey = (group: string): string => `s/${group}`;
 
@@ -41,8 +45,8 @@ export const endOfClaims = (group: string, places: readonly PartitionOfTopic[]):
 export const claimsOf = async (system: SystemServices, { group, offsets }: GroupCommits): Promise<EntryCommand[]> => {
   const { entry, time } = await readClaims(system, group, { kind: 'stale' });
   const claim = command(group, 'zadd', ['nx', ...scored(offsets)]);
-  const lasts = (entry?.expiresAt ?? 0) - time > LIFE_MS_MIN;
-  return lasts ? [claim] : [claim, command(group, 'expire', [String(2 * LIFE_MS_MIN)])];
+  const lasts = (entry?.expiresAt ?? 0) - time > CLAIM_MS_MIN;
+  return lasts ? [claim] : [claim, command(group, 'expire', [String(2 * CLAIM_MS_MIN)])];
 };
 
 export interface CountingOffsets {

@@ -8,6 +8,7 @@ import type { TopicDirectory } from '../service/topic-directory.js';
 import type { AddedPartitions } from './added-partitions.js';
 import { assignedTo } from './assignments.js';
 import { positionOf, type GroupOffsets, type TopicOffset, type TopicPartition } from './group-offsets.js';
+import type { GroupRetention } from './group-retention.js';
 import { HOLD_WITHOUT_POSITION_MS, isAtBirth, positionsIn, type HeldChildren } from './held-children.js';
 
 export type MemberCalls = Pick<GroupCalls, 'join' | 'heartbeat' | 'commit' | 'leave'>;
@@ -45,6 +46,7 @@ export class TopicConsumers implements MemberCalls {
       readonly coordinator: GroupCoordinator;
       readonly added: AddedPartitions;
       readonly children: HeldChildren;
+      readonly retention: GroupRetention;
       readonly topics: TopicDirectory;
       readonly offsets: GroupOffsets;
       readonly time: GatewayTime;
@@ -93,12 +95,14 @@ export class TopicConsumers implements MemberCalls {
 
   private async joinAndSync(asked: GroupJoinRequest): Promise<GroupAssignment> {
     const { group, member, topics, startsAtEnd, effects, ...request } = asked;
-    const { coordinator, added, offsets, time } = this.parts;
+    const { coordinator, added, offsets, retention, time } = this.parts;
+    await retention.admit(group);
     const joined = await coordinator.join(group, {
       ...request,
       memberId: '',
       newMemberId: member,
       needsKnownId: false,
+      isOwn: true,
       instanceId: null,
       protocolType: CONSUMER_PROTOCOL,
       protocols: [{ name: RANGE, metadata: writeSubscription(topics) }],

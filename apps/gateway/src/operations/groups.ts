@@ -37,7 +37,7 @@ export const groupOperations = (services: ProtocolServices) => {
       description:
         '`lag` counts offsets, which have gaps, so it can slightly exceed the number of records. ' +
         'A partition has `stuckSince` when a handler has failed twice at one record or has stopped its consumer, or when members commit nothing for `--group-stuck-after` while records wait. ' +
-        'A group without members is deleted after 7 days.',
+        "A group stays until it is deleted. One that only Kafka's clients have used expires after `--kafka-offsets-retention` without members and commits.",
       answers: { 200: json('The group', ref('GroupProgress')) },
       run: async ({ group }, { user }) => ({
         json: await withFailedRecords(services, await groups.describe(user, group)),

@@ -54,6 +54,10 @@ export interface GatewayLimits {
   readonly transactionTimeoutMsMax: number;
   /** A group is stuck when its members commit nothing for this long in a partition where records wait. */
   readonly groupStuckMs: number;
+  /** A group that only Kafka's clients have used is deleted when it has had no member and no commit for this long; 0: never. */
+  readonly kafkaOffsetsRetentionMs: number;
+  /** The groups that stay until they are deleted. A gateway counts those that others have created once a minute. */
+  readonly keptGroupsMax: number;
   /** Replayed dead letters that wait for one group. Their names must fit one collection, also with the longest name of a topic. */
   readonly waitingLettersMax: number;
 }
@@ -83,6 +87,8 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   scriptMsMax: 5_000,
   transactionTimeoutMsMax: PRODUCER_LIMITS.timeoutMsMax,
   groupStuckMs: 45_000,
+  kafkaOffsetsRetentionMs: 7 * 86_400_000,
+  keptGroupsMax: 100_000,
   waitingLettersMax: 40_000,
 };
 

@@ -1,33 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
-import {
-  GROUPS_TOPIC,
-  LEVEL_OF,
-  NO_OFFSET,
-  isTidelineError,
-  toTidelineError,
-  TidelineError,
-  type Offset,
-} from '#kernel';
-import {
-  NO_GROUP,
-  decodeGroup,
-  groupKey,
-  type GroupCommits,
-  type StoreWrite,
-  type StoredEntry,
-  type TransactionStore,
-} from '#groups';
+import { GROUPS_TOPIC, LEVEL_OF, isTidelineError, toTidelineError, TidelineError, type Offset } from '#kernel';
+import { groupKey, type GroupCommits, type StoreWrite, type StoredEntry, type TransactionStore } from '#groups';
 import { LINEARIZABLE, type Consistency } from '#view-reads';
-import type { KeyCondition } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import { claimsOf, countingOffsets } from '../groups/offset-claims.js';
-import { EMPTY_GROUP_TTL_MS, commandsOf, expiryOfOffsets } from '../groups/view-group-store.js';
+import { ViewGroupStore, hasVersion } from '../groups/view-group-store.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { EntryCommand } from '../service/records/commands.js';
 import type { SystemServices } from '../service/system-services.js';
-
-/** Commits renew an empty group's record only this often, since a new version of it fails the joins that are under way. */
-const RENEW_EVERY_MS = 60_000;
 
 /** Commands for a group's offsets, which are right while its entries have these versions. */
 interface GroupPlan {
@@ -37,10 +17,14 @@ interface GroupPlan {
 
 /** The state of transactions as entries of the groups topic's view, beside the groups (view-group-store.ts). */
 export class ViewTransactionStore implements TransactionStore {
+  private readonly groups: ViewGroupStore;
+
   constructor(
     private readonly system: SystemServices,
     private readonly level: ClusterLevel,
-  ) {}
+  ) {
+    this.groups = new ViewGroupStore(system, level);
+  }
 
   async open(): Promise<void> {
     this.level.assert(LEVEL_OF.transactions, 'transactions across partitions');
@@ -72,7 +56,9 @@ export class ViewTransactionStore implements TransactionStore {
     let usesReserve = false;
     for (let plans = await this.plan(write, { kind: 'stale' }); ;) {
       const transaction = {
-        conditions: [...conditions, ...conditionsOf(plans)].map(conditionOf),
+        conditions: [...conditions, ...conditionsOf(plans)].map(({ key, version }) =>
+          hasVersion(Buffer.from(key), version),
+        ),
         commands: [...changes, ...plans.flatMap(({ commands }) => commands)],
       };
       try {
@@ -109,32 +95,13 @@ export class ViewTransactionStore implements TransactionStore {
   private async planOf(sent: GroupCommits, consistency: Consistency): Promise<GroupPlan> {
     const { offsets, ...claims } = await countingOffsets(this.system, sent, consistency);
     if (offsets.length === 0) return claims;
-    const { commands, ...record } = await this.commitOf({ ...sent, offsets }, consistency);
-    return { conditions: [...claims.conditions, record], commands: [...commands, ...claims.commands] };
-  }
-
-  /** Whether offsets expire depends on their group's record, whose key and version are returned with the commands. */
-  private async commitOf(
-    { group, offsets: commits }: GroupCommits,
-    consistency: Consistency,
-  ): Promise<{ key: string; version: Offset; commands: EntryCommand[] }> {
-    const key = groupKey(group);
-    const { entry, time } = await this.system.reads.get(SYSTEM_USER, GROUPS_TOPIC, Buffer.from(key), consistency);
-    if (entry === null) return { key, version: NO_OFFSET, commands: commandsOf(group, { record: NO_GROUP, commits }) };
-    const { offset: version, expiresAt, value } = entry;
-    if (!expiresAt) return { key, version, commands: commandsOf(group, { commits }) };
-    const commands =
-      expiresAt - time > EMPTY_GROUP_TTL_MS - RENEW_EVERY_MS
-        ? [...commandsOf(group, { commits }), expiryOfOffsets(group)]
-        : commandsOf(group, { record: decodeGroup(value), commits });
-    return { key, version, commands };
+    const { version, commands } = await this.groups.commitOf(sent.group, offsets, consistency);
+    return {
+      conditions: [...claims.conditions, { key: groupKey(sent.group), version }],
+      commands: [...commands, ...claims.commands],
+    };
   }
 }
 
 const hasOffsets = ({ offsets }: GroupCommits): boolean => offsets.length > 0;
 const conditionsOf = (plans: readonly GroupPlan[]): GroupPlan['conditions'] => plans.flatMap((plan) => plan.conditions);
-
-const conditionOf = ({ key, version }: { readonly key: string; readonly version: Offset }): KeyCondition => ({
-  key: Buffer.from(key),
-  condition: version === NO_OFFSET ? { kind: 'absent' } : { kind: 'offset', offset: version },
-});

@@ -1,4 +1,4 @@
-import { repeatWithin, type MsLeft } from '#kernel';
+import { GROUPS_TOPIC, repeatWithin, type MsLeft } from '#kernel';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 
 /** Minimum time between two removals of expired entries. */
@@ -9,6 +9,19 @@ const IDLE_POLL_MS = 5_000;
 const EXPIRE_STEP = 50;
 /** Bytes scanned for dead entries between two clock checks. */
 const RECLAIM_STEP_BYTES = 32 * 1024;
+/** Only a leap of log time leaves an entry overdue by this much. */
+const LEAP_MS_MIN = 10_000;
+/** The expired entries of the groups topic that may stay for the sake of a group. */
+const HELD_ENTRIES_MAX = 100_000;
+
+/**
+ * Releases before 0.7.0 gave empty consumer groups an expiry, which a start after a pause or a restore leaps over. The groups' entries then
+ * stay in memory until a gateway has written them again (apps/gateway/src/groups/view-group-store.ts).
+ */
+const holdsExpiredGroup = ({ view, source }: HostedPartition): boolean =>
+  source.view === GROUPS_TOPIC &&
+  (view.nextExpiry() ?? Infinity) < view.logTime - LEAP_MS_MIN &&
+  (view.expiredKeys(view.logTime, HELD_ENTRIES_MAX) ?? []).some((key) => key.startsWith('g/'));
 
 /**
  * Removes the expired entries of a host's partitions as their logs advance, and frees their memory. Log time does not advance while nothing
@@ -75,10 +88,11 @@ export class Expiry {
   }
 
   /** Removes as many entries as there is time for. Returns whether there are more. */
-  private removeSome({ view, archiver, source }: HostedPartition, left: MsLeft): boolean {
+  private removeSome(partition: HostedPartition, left: MsLeft): boolean {
+    const { view, archiver, source } = partition;
     const { clock, events } = this.host;
     if (archiver) archiver.work();
-    else {
+    else if (!holdsExpiredGroup(partition)) {
       let count = 0;
       const isMore = repeatWithin(left, () => {
         count += view.expire({ until: view.logTime, max: EXPIRE_STEP });

@@ -21,6 +21,9 @@ import {
  */
 export const stillCounts = ({ order }: SentOffset, claim = Infinity): boolean => order === undefined || order >= claim;
 
+/** A claim lasts at least this long after an offset was sent, which is more than the longest timeout that a producer can ask for. */
+export const CLAIM_MS_MIN = 2 ** 31;
+
 /** Marks the offsets in whose partitions one of the `open` transactions has an offset, too. */
 export const withOvertaking = (own: GroupCommits, open: readonly GroupCommits[]): GroupCommits => {
   const others = open.filter((each) => each.group === own.group && each !== own);
@@ -29,8 +32,8 @@ export const withOvertaking = (own: GroupCommits, open: readonly GroupCommits[])
   return { ...own, offsets: own.offsets.map((each) => (overtakes(each) ? { ...each, overtakes: true } : each)) };
 };
 
-/** A group's name may have slashes, so its length comes first. */
-const prefixOf = (group: string): string => `p/${group.length}/${group}/`;
+/** Returns the start of the keys of a group's notes. Its name may have slashes, so the length comes first. */
+export const pendingPrefixOf = (group: string): string => `p/${group.length}/${group}/`;
 
 /**
  * Returns the changes that go with a step of a transaction. While it is open, a note tells each group which of its offsets may still
@@ -42,7 +45,7 @@ export const offsetChanges = (
   after: ProducerTransaction | null,
 ): Required<Pick<StoreWrite, 'puts' | 'deletes' | 'commits'>> => {
   const earlier = before?.commits ?? [];
-  const keyOf = ({ group }: { readonly group: string }): string => prefixOf(group) + transactionalId;
+  const keyOf = ({ group }: { readonly group: string }): string => pendingPrefixOf(group) + transactionalId;
   if (after?.state !== 'open')
     return { puts: [], deletes: earlier.map(keyOf), commits: after?.state === 'committing' ? earlier : [] };
   const puts = after.commits
@@ -56,7 +59,7 @@ export const offsetChanges = (
 
 /** Returns the partitions for which an open transaction has offsets of the group. */
 export const pendingOffsets = async (store: TransactionStore, group: string): Promise<PartitionOfTopic[]> =>
-  (await store.list(prefixOf(group))).flatMap(({ value }) => JSON.parse(value.toString()) as PartitionOfTopic[]);
+  (await store.list(pendingPrefixOf(group))).flatMap(({ value }) => JSON.parse(value.toString()) as PartitionOfTopic[]);
 
 /**
  * Checks a member against the stored group, and returns the condition under which the check still holds. As in Kafka, an empty member id

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from '@jest/globals';
 import { TRANSACTIONAL_ID_MIN, TidelineError } from '#kernel';
 import { NO_GROUP, encodeGroup, groupKey, type GroupRecord } from '../group-record.js';
 import { MAILS, ORDERS, TIMEOUT_MS, TransactionBench } from '../testing/transaction-bench.js';
+import { CLAIM_MS_MIN } from './pending-offsets.js';
 import type { ProducerAt } from './producer-coordinator.js';
 import { EPOCH_MAX, PRODUCER_PREFIX, decodeProducer, encodeProducer } from './producer-record.js';
 
@@ -248,6 +249,17 @@ describe('coordinators', () => {
     bench.takeOver();
     await bench.time.advance(200);
     expect(bench.marked.slice(2)).toEqual(['commit orders', 'commit orders', 'commit mails']);
+  });
+
+  test('a successor commits no transaction whose offsets have lost their claims in an outage', async () => {
+    const producer = await bench.opened();
+    await bench.producers.commitOffsets({ ...producer, ...OFFSETS, member: null, addsGroup: true });
+    bench.terms.close();
+    bench.time.wallOffsetMs += 2 * CLAIM_MS_MIN;
+    bench.takeOver();
+    await refused(end(producer, true), 'producer-fenced');
+    await bench.time.advance(200);
+    expect(bench.marked).toEqual(ABORTED);
   });
 
   test('a deposed one neither decides nor fences a producer from what it remembers', async () => {

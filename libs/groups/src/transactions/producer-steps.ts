@@ -1,4 +1,5 @@
 import { TidelineError } from '#kernel';
+import { CLAIM_MS_MIN } from './pending-offsets.js';
 import {
   EPOCH_MAX,
   OF_THIS_WRITE,
@@ -104,6 +105,8 @@ export const ended = (found: ProducerRecord | null, request: EndRequest, at: Ste
   // Under the second protocol, a producer aborts also if it does not know whether a request has opened a transaction.
   if (last?.state !== 'open' && (commits || !raisesEpoch)) throw noTransaction('the producer has no open transaction');
   const open = opened(record, at);
+  // After an outage, a commit can come before the timeout is noticed. It would store the records, and lose the offsets with their claims.
+  if (commits && at.nowMs - open.transaction!.startedAtMs >= CLAIM_MS_MIN) throw fenced();
   return raisesEpoch ? raised(decided(open, commits), at) : decided(open, commits);
 };
 

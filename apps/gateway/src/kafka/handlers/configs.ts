@@ -1,5 +1,6 @@
 import { mapInTurns, LEVEL_OF, TidelineError } from '#kernel';
 import { BROKER_RESOURCE, TOPIC_RESOURCE, alterConfigs, describeConfigs, incrementalAlterConfigs } from '#kafka';
+import type { GatewayLimits } from '../../service/gateway-options.js';
 import { CONFIG_TABLE } from '../config-table.js';
 import { KafkaError, rejectionOf, type Rejection } from '../errors.js';
 import {
@@ -27,13 +28,17 @@ export const configAnswerOf = ({ name, value, isSet }: DescribedConfig) => ({
   isSensitive: false,
 });
 
-/** Settings of brokers that clients look for before they create topics. */
-const BROKER_CONFIGS: Readonly<Record<string, string>> = {
+/** Kafka has no value for offsets that never expire, so its users give the largest number that the setting takes. */
+const NEVER_MINUTES = 2 ** 31 - 1;
+
+/** Returns the settings of brokers that clients and tools look for. */
+const brokerConfigsOf = ({ kafkaOffsetsRetentionMs }: GatewayLimits): Readonly<Record<string, string>> => ({
   'auto.create.topics.enable': 'true',
   'default.replication.factor': '3',
   'delete.topic.enable': 'true',
   'num.partitions': '1',
-};
+  'offsets.retention.minutes': String(Math.ceil(kafkaOffsetsRetentionMs / 60_000) || NEVER_MINUTES),
+});
 
 interface Resource {
   readonly resourceType: number;
@@ -58,7 +63,11 @@ const configsOfResource = async (
   if (resourceType === TOPIC_RESOURCE) return configsOf(await topicOf(resourceName, call));
   call.client.user.enter();
   if (resourceType === BROKER_RESOURCE)
-    return Object.entries(BROKER_CONFIGS).map(([name, value]) => ({ name, value, isSet: false }));
+    return Object.entries(brokerConfigsOf(call.server.services.limits)).map(([name, value]) => ({
+      name,
+      value,
+      isSet: false,
+    }));
   throw new TidelineError('bad-request', 'only topics and brokers have configurations here');
 };
 

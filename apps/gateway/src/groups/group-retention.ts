@@ -1,0 +1,94 @@
+import { pendingPrefixOf } from '#groups';
+import { GROUPS_TOPIC, TidelineError, isTidelineError, mapInTurns } from '#kernel';
+import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
+import type { SystemServices } from '../service/system-services.js';
+import type { GroupLeadership } from './group-leadership.js';
+import type { ListedGroup, ViewGroupStore } from './view-group-store.js';
+
+/** The pause after a sweep, unless the retention is shorter. */
+const SWEEP_EVERY_MS = 60_000;
+/** The pause before the first sweep, and after one that has failed. No pause is shorter. */
+const RETRY_MS = 1_000;
+const WRITES_AT_ONCE = 16;
+
+interface GroupRetentionParts {
+  readonly system: SystemServices;
+  readonly store: ViewGroupStore;
+  readonly leadership: GroupLeadership;
+  readonly limits: GatewayLimits;
+  readonly time: GatewayTime;
+}
+
+const isKept = ({ record }: ListedGroup): boolean => record.usedBy !== 'kafka';
+
+/**
+ * Decides how long groups last. A group that has lost its offsets does all its work again, so a group stays until somebody deletes it, and
+ * a limit bounds their number. Kafka's tools make up a group for each run and count on the broker to forget it. So the coordinator deletes
+ * a group that only Kafka's clients have used, once it has had no member and no commit for `kafkaOffsetsRetentionMs`.
+ *
+ * Members leave the record only when a running coordinator has missed them, so an outage does not expire a group that had members.
+ */
+export class GroupRetention {
+  /** The groups that stay: those of the last listing, and one for each call of `admit` since. Only a new listing refuses a group. */
+  private keptCountMax = 0;
+  private cancelNext = (): void => undefined;
+  private isClosed = false;
+
+  constructor(private readonly parts: GroupRetentionParts) {}
+
+  /** Every gateway sweeps, because each needs the count, and because during an upgrade the coordinator may still give groups an expiry. */
+  start(afterMs = RETRY_MS): void {
+    if (this.isClosed) return;
+    const { system, limits, time } = this.parts;
+    const pauseMs = Math.max(RETRY_MS, Math.min(SWEEP_EVERY_MS, limits.kafkaOffsetsRetentionMs || Infinity));
+    this.cancelNext = time.scheduler.after(afterMs, () => {
+      if (system.topics.known(GROUPS_TOPIC) === null) return this.start();
+      this.sweep().then(
+        () => this.start(pauseMs),
+        () => this.start(),
+      );
+    });
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.cancelNext();
+  }
+
+  /** Checks that the group exists, or that there is room for one more that stays. @throws (rejects) TidelineError `no-room` */
+  async admit(group: string): Promise<void> {
+    const { store, limits } = this.parts;
+    const limit = limits.keptGroupsMax;
+    if (this.keptCountMax++ < limit || (await store.read(group)).version > 0) return;
+    this.keptCountMax = (await store.list()).filter(isKept).length;
+    if (this.keptCountMax++ < limit) return;
+    throw new TidelineError(
+      'no-room',
+      `group ${group} cannot be created, because a cluster keeps at most ${limit} consumer groups, and each stays until it is deleted: ` +
+        'find unused ones with `tideline group list`, and remove them with `tideline group delete GROUP`',
+      { details: { limit } },
+    );
+  }
+
+  private async sweep(): Promise<void> {
+    const { system, store, leadership, limits } = this.parts;
+    const groups = await store.list();
+    this.keptCountMax = groups.filter(isKept).length;
+    const expiring = groups.filter(({ hasExpiry }) => hasExpiry);
+    await mapInTurns(expiring, ({ group }) => store.read(group), WRITES_AT_ONCE);
+    const empty = groups.filter((each) => !isKept(each) && each.record.members.length === 0);
+    if (empty.length === 0 || limits.kafkaOffsetsRetentionMs === 0 || !leadership.isHere) return;
+    const sinceMs = (await system.groups.now()) - limits.kafkaOffsetsRetentionMs;
+    const idle = empty.filter(({ writtenAtMs }) => writtenAtMs <= sinceMs);
+    await mapInTurns(idle, (each) => this.expire(each, sinceMs), WRITES_AT_ONCE);
+  }
+
+  private async expire(listed: ListedGroup, sinceMs: number): Promise<void> {
+    const { system, store } = this.parts;
+    const isInTransaction = (await system.groups.entries(pendingPrefixOf(listed.group))).length > 0;
+    if (isInTransaction) return;
+    await store.removeUnlessCommitted(listed, sinceMs).catch((error: unknown) => {
+      if (!isTidelineError(error, 'condition-failed')) throw error;
+    });
+  }
+}
