@@ -35,7 +35,7 @@ import {
   type Rng,
   type SeededRng,
 } from '#kernel';
-import type { Group, ReplicaNode } from '#replica';
+import { SESSION_LIMITS, type Group, type ReplicaNode } from '#replica';
 import { openDataDirectory, type DataDirectory } from '#storage';
 import { ProcessTransport } from './connections.js';
 import { DATA, MachineLogs } from './machine-logs.js';
@@ -453,13 +453,7 @@ export class Machine {
           recentBytesMax: 16_384,
           checkpointBytes: swarm.checkpointBytes,
           pendingAppendsMax: 1000,
-          // Clocks jump by hours here, and keys must outlive that: the checkers expect one effect of a retry, however late.
-          sessions: {
-            sessionsMax: swarm.sessionsMax,
-            idempotencyKeysMax: 50_000,
-            sessionIdleMsMax: 24 * 3600 * 1000,
-            idempotencyKeyMsMax: 24 * 3600 * 1000,
-          },
+          sessions: { ...SESSION_LIMITS, sessionsMax: swarm.sessionsMax, idempotencyKeysMax: 50_000 },
         },
       },
     });

@@ -31,6 +31,15 @@ describe('a test node', () => {
     await expect(node.advance('soon')).rejects.toMatchObject({ code: 'bad-request' });
   });
 
+  test('forgets an idempotency key after an advance of five minutes', async () => {
+    const append = () => node.client.append('carts', { key: 'daily', value: 'run' }, { idempotencyKey: 'daily' });
+    const first = await append();
+    await node.advance('4m');
+    expect(await append()).toEqual(first);
+    await node.advance('1m');
+    expect(await append()).not.toEqual(first);
+  });
+
   test('sees a group caught up although the log ends with a rejected write, or is empty', async () => {
     const { client } = node;
     await client.createTopic('locks', { partitions: 2 });

@@ -71,7 +71,7 @@ export interface TestNode {
   readonly clock: Clock;
   /**
    * Puts the clock forward by ms or by a duration such as `30m`. Resolves when the entries that expire meanwhile are removed, and have
-   * reached the topic of `expiredTo`, and when the timers of streams have sent their records. The application's timers and `Date` do not
+   * reached the topic of `expiredTo`, and when the timers of streams have sent their records. Idempotency keys age too. The application's timers and `Date` do not
    * move, nor does the time of an external Kafka.
    */
   advance(duration: number | string): Promise<void>;

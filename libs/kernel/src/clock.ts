@@ -10,6 +10,8 @@ export interface Clock {
   monotonicMs(): number;
   /** Milliseconds for which the machine was suspended, which the monotonic clock leaves out. A clock without this method counts 0. */
   suspendedMs?(): number;
+  /** True for a clock that a test puts forward. Its jumps stand for time in which the node works, and not for outages. */
+  readonly skipsWorkingTime?: boolean | undefined;
   /** The median of the cluster's clocks, in ms since the Unix epoch. It is null, or the method is absent, where no cluster is known. */
   medianMs?(): number | null;
 }
@@ -35,6 +37,7 @@ export const withMedian = (clock: Clock, medianMs: () => number | null): Clock =
   wallMs: () => clock.wallMs(),
   monotonicMs: () => clock.monotonicMs(),
   suspendedMs: () => clock.suspendedMs?.() ?? 0,
+  skipsWorkingTime: clock.skipsWorkingTime,
   medianMs,
 });
 

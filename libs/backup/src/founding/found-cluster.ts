@@ -125,7 +125,7 @@ const reviveAll = async (site: Site, founding: Founding, directory: DataDirector
     const lost = REVIVAL_OFFSETS + (logTime - log.logTime) * LOST_OFFSETS_PER_MS;
     // Nothing is known about the end of a log without batches. Earlier foundings have raised it as they raised the other logs.
     const offsets = Math.min(lost, SKIPPED_OFFSETS_MAX) + (log.logTime === 0 ? latest.offset : 0);
-    return { terms: REVIVAL_TERMS, offsets, logTime };
+    return { terms: REVIVAL_TERMS, offsets, logTime, level };
   };
   const groups = metadata.topics.get(GROUPS_TOPIC);
   const [groupsLog] = groups?.partitions ?? [];

@@ -3,6 +3,7 @@ import {
   ControlKind,
   batchControlKind,
   batchLastOffset,
+  batchLogTime,
   deletionOffsetAt,
   deletionStartAt,
   lostMsIn,
@@ -27,6 +28,8 @@ export class ViewRetention {
   lastRemoval = asOffset(0);
   /** Set while a batch is applied in part: the rest of its work, and the view's digest before it. No snapshot may be taken meanwhile. */
   unfinished: { readonly steps: Iterator<void>; readonly digest: string } | null = null;
+  /** The log time of the last batch that has declared time as lost, since the process started; 0 if none has. */
+  lostUntil = 0;
   /** No entry is in this range, so a repeated deletion need not look. */
   private erased = { from: 0, before: 0 };
 
@@ -46,6 +49,7 @@ export class ViewRetention {
     const { state, writer, topic } = this;
     const lostMs = lostMsIn(batch, state.logTime);
     if (lostMs === 0) return true;
+    this.lostUntil = batchLogTime(batch);
     this.unfinished ??= { digest: state.digest, steps: keepReceipts({ state, writer, topic }, lostMs) };
     return this.finish(overdue);
   }

@@ -38,7 +38,8 @@ export class WorkingTime {
   lostMsAt(now: LogTime): number {
     const lostMs = now - this.knownUntil;
     if (lostMs < LOST_MS_MIN || !this.isRecorded) return 0;
-    return lostMs < LOST_TIMEOUTS_MIN * this.group.host.electionTimeoutMs ? 0 : lostMs;
+    const { clock, electionTimeoutMs } = this.group.host;
+    return lostMs < LOST_TIMEOUTS_MIN * electionTimeoutMs || clock.skipsWorkingTime === true ? 0 : lostMs;
   }
 
   /** Returns the log time at which the session table must judge a batch. The table knows only the lost time that it has applied. */

@@ -40,7 +40,7 @@ export interface OfflineRevival {
   /** The log time from which it continues; not before its last batch. */
   readonly logTime: LogTime;
   /** The cluster's level. From LEVEL_OF.lostTime on, the time up to `logTime` ages no idempotency key, answer or receipt. */
-  readonly level?: number;
+  readonly level: number;
 }
 
 interface Stamp {
@@ -142,7 +142,7 @@ export class OfflineLog {
   }
 
   /** Makes this copy the only voter, as `Group.revive` does on a running node. */
-  async revive({ terms, offsets, logTime, level = 0 }: OfflineRevival): Promise<void> {
+  async revive({ terms, offsets, logTime, level }: OfflineRevival): Promise<void> {
     const term = asTerm(Math.max(this.log.state.term, this.state.lastTerm) + terms);
     const configuration = encodeConfiguration({ voters: [this.name], outgoing: [], learners: [] });
     const first = encodeControlBatch(ControlKind.Configuration, configuration, logTime);
