@@ -7,7 +7,9 @@ import {
   isEventAt,
   presentOfQuiet,
   spanOf,
+  timeOfRecord,
   type Arrival,
+  type DeclaredTopic,
   type StreamGraph,
 } from '#views';
 import { RecordCursor, batchLogTime, forEachBatch } from '#wire';
@@ -63,7 +65,7 @@ export class Arrivals {
     const known = this.samples.get(key);
     if (known !== undefined && known.untilMs > clock.monotonicMs()) return known.sample;
     const agesMs = [2 * (chainDelayMs + OLD_MS), chainDelayMs + OLD_MS, chainDelayMs + this.quietMs];
-    const sample = Promise.all(topics.map((topic) => this.sampleTopic(topic, graph.delayMsOf(topic), agesMs))).then(
+    const sample = Promise.all(topics.map((topic) => this.sampleTopic(topic, graph.declarationOf(topic), agesMs))).then(
       (ofTopics): Sample => {
         const all = ofTopics.flat();
         const now = all.length === 0 ? logTimeNow(clock) : Math.min(...all.map((each) => each.now));
@@ -79,11 +81,15 @@ export class Arrivals {
     return sample;
   }
 
-  private async sampleTopic(topic: string, delayMs: number, agesMs: readonly number[]): Promise<Sample[]> {
+  private async sampleTopic(
+    topic: string,
+    declared: DeclaredTopic | undefined,
+    agesMs: readonly number[],
+  ): Promise<Sample[]> {
     try {
       const { id, partitions } = await this.parts.log.topic(topic);
       const targets = Array.from({ length: partitions }, (_, partition) => ({ topic, id, partition }));
-      return await Promise.all(targets.map((target) => this.samplePartition(target, delayMs, agesMs)));
+      return await Promise.all(targets.map((target) => this.samplePartition(target, declared, agesMs)));
     } catch (error) {
       if (isTidelineError(error, 'unknown-topic')) return [];
       this.troubledAt.set(topic, this.parts.clock.monotonicMs());
@@ -91,7 +97,11 @@ export class Arrivals {
     }
   }
 
-  private async samplePartition(target: Target, delayMs: number, agesMs: readonly number[]): Promise<Sample> {
+  private async samplePartition(
+    target: Target,
+    declared: DeclaredTopic | undefined,
+    agesMs: readonly number[],
+  ): Promise<Sample> {
     const { log, clock } = this.parts;
     const beganMs = clock.monotonicMs();
     const barrier = await log.barrier(target, { isUntimed: true });
@@ -102,29 +112,35 @@ export class Arrivals {
     const { firstOffset } = await log.extent(target);
     let spans: Span[] = [];
     for (const offsets of TAIL_OFFSETS) {
-      spans = await this.spansIn(target, { from: Math.max(firstOffset, end + 1 - offsets), end, isWhole: true });
+      spans = await this.spansIn(target, declared, {
+        from: Math.max(firstOffset, end + 1 - offsets),
+        end,
+        isWhole: true,
+      });
       if (spans.length > 0 || end - offsets < firstOffset) break;
     }
     for (const ageMs of agesMs) {
       const from = await log.offsetAtTime(target, asLogTime(Math.max(0, now - ageMs)));
-      const found = await this.spansIn(target, { from, end, isWhole: false });
+      const found = await this.spansIn(target, declared, { from, end, isWhole: false });
       if (found.length === 0) break;
       spans.push(...found);
     }
     const partition = `${target.topic}/${target.partition}`;
+    const delayMs = declared?.delayMs ?? 0;
     return { arrivals: spans.map((span) => ({ partition, delayMs, ...span })), now };
   }
 
   /** Returns the times of the batches that have events. Unless `isWhole`, it stops after the first page with such a batch. */
   private async spansIn(
     target: Target,
+    declared: DeclaredTopic | undefined,
     { from, end, isWhole }: { readonly from: number; readonly end: number; readonly isWhole: boolean },
   ): Promise<Span[]> {
     const spans: Span[] = [];
     for (let next = from; next <= end && (isWhole || spans.length === 0);) {
       const { batches, nextOffset } = await this.parts.log.fetch(target, asOffset(next), PAGE);
       forEachBatch(batches, (at) => {
-        const timestamps = this.timestampsAt(batches, at);
+        const timestamps = this.timestampsAt(batches, at, declared);
         if (timestamps.length > 0) spans.push(spanOf(timestamps, batchLogTime(batches, at)));
       });
       next = nextOffset > next ? nextOffset : Infinity;
@@ -132,13 +148,16 @@ export class Arrivals {
     return spans;
   }
 
-  private timestampsAt(batches: Buffer, at: number): number[] {
+  private timestampsAt(batches: Buffer, at: number, declared: DeclaredTopic | undefined): number[] {
     const { cursor } = this;
     const timestamps: number[] = [];
     try {
-      for (cursor.reset(batches, at); cursor.next();) if (isEventAt(cursor)) timestamps.push(cursor.timestamp);
+      for (cursor.reset(batches, at); cursor.next();) {
+        const time = isEventAt(cursor) ? timeOfRecord(declared, cursor) : null;
+        if (time !== null) timestamps.push(time);
+      }
     } catch (error) {
-      if (!isTidelineError(error)) throw error;
+      if (!isTidelineError(error) || error.code === 'view-halted') throw error;
     }
     return timestamps;
   }

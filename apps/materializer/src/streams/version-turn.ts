@@ -16,6 +16,7 @@ export const assertStreamsLevel = ({ cluster }: PartitionHost, stream: StreamDef
   assertLevel(described, LEVEL_OF.streams, 'streams');
   if (stream.lateTo !== null) assertLevel(described, LEVEL_OF.lateEvents, 'streams with lateTo');
   if (followsTimeZone(stream)) assertLevel(described, LEVEL_OF.timeZones, 'windows with timeZone');
+  if (stream.timedTopic !== null) assertLevel(described, LEVEL_OF.eventTimes, 'topics with the option at');
 };
 
 /**

@@ -63,6 +63,7 @@ const migrated = (definition: ReturnType<typeof definitionOf>) => {
 };
 const left = () => table<any>('left');
 const sold = () => events<any>('sales', 'sold');
+const timed = (act: Act) => events(topic('sales', { events: { sold: n }, at: () => act(NOW) }));
 const other = () => events<any>('sales', 'other');
 const lookedUp = (on: any, combine: any, rows = table<any>('right')) => streamed(sold().lookup(rows, on, combine));
 /** Joins on values, where one of the three functions acts. */
@@ -191,6 +192,8 @@ const PLACES = {
   deduplicate: (act) => streamed(sold().deduplicate(1000, () => act('id'))),
   sessions: (act) => streamed(sold().sessions(1000, { n: sum(() => act(1)) })),
   finalWindows: (act) => streamed(sold().finalWindows({ sizeMs: 1000, at: () => act(NOW) }, { rows: count() })),
+  "a topic's at in a stream": (act) => streamed(timed(act).finalWindows({ sizeMs: 1000 }, { rows: count() })),
+  "a topic's at in a window": (act) => derived(timed(act).window({ sizeMs: 1000 }).aggregate({ rows: count() })),
   joinWithin: (act) => streamed(sold().joinWithin(other(), 1000, () => act({ n: 1 }))),
   'lookup.on': (act) =>
     lookedUp(

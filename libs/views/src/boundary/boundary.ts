@@ -60,10 +60,10 @@ export interface Mistake extends Failure {
 
 export interface BoundaryOwner {
   /**
-   * The schemas of a topic check writes with the real clock and random numbers. `filter` is the `postgres.where` of a topic. `files` stands
-   * for code that no call has run.
+   * The schemas of a topic check writes with the real clock and random numbers. `filter` is the `postgres.where` of a topic, and `time`
+   * its `at` outside any view. `files` stands for code that no call has run.
    */
-  readonly kind: 'view' | 'topic' | 'filter' | 'files';
+  readonly kind: 'view' | 'topic' | 'filter' | 'time' | 'files';
   readonly name: string;
   /** Stands for the declaration where a stack trace has no line of the user's. */
   readonly declaredAt: Place | null;
@@ -148,6 +148,7 @@ export class Boundary {
   get title(): string {
     const { kind, name } = this.owner;
     if (kind === 'filter') return `postgres.where of topic ${name}`;
+    if (kind === 'time') return `at of topic ${name}`;
     return kind === 'files' ? 'the code of --views' : `${kind} ${viewNameOf(name)}`;
   }
 
@@ -166,12 +167,11 @@ export class Boundary {
 
   private runOutermost<Result>(work: () => Result): Result {
     const { cells } = running;
-    const { kind } = this.owner;
     running.watcher?.begin(running.call!);
     cells[Cell.owner] = this.number;
     cells[Cell.call] = nextCallNumber();
     try {
-      return kind === 'view' || kind === 'filter' ? withRecordClock(stoppable, work) : stoppable(work);
+      return this.isForRecords ? withRecordClock(stoppable, work) : stoppable(work);
     } finally {
       cells[Cell.call] = 0;
       running.call = null;
@@ -191,7 +191,12 @@ export class Boundary {
 
   /** Whether a stopped call is refused when it comes again. A write has no time that tells it from the next one of its key. */
   get isRemembered(): boolean {
-    return !this.isBeforeWrite && (this.owner.kind === 'view' || this.owner.kind === 'filter');
+    return !this.isBeforeWrite && this.isForRecords;
+  }
+
+  private get isForRecords(): boolean {
+    const { kind } = this.owner;
+    return kind === 'view' || kind === 'filter' || kind === 'time';
   }
 
   remember(subject: Subject, overrun: Overrun): void {

@@ -3,6 +3,7 @@ import { StreamDefinition } from '../streams/stream-definition.js';
 import { withParents } from '../topics/constraints.js';
 import { isDeclaredTopic, type DeclaredTopic } from '../topics/topic.js';
 import { DerivedDefinition, chainOf, type ViewDefinition } from './plan.js';
+import { eventsOf } from './steps.js';
 
 const topicsOfView = (definition: ViewDefinition): DeclaredTopic[] => {
   const ofSteps = [...chainOf(definition)].flatMap((step) =>
@@ -14,9 +15,18 @@ const topicsOfView = (definition: ViewDefinition): DeclaredTopic[] => {
   return [...ofSteps, ...[own, lateTo].filter(isDeclaredTopic)];
 };
 
+/** Returns the topics by whose timestamps the view goes, because it has no declaration of them with the option `at`. */
+const untimedTopicsOf = (definition: ViewDefinition): string[] => {
+  if (definition instanceof StreamDefinition) return definition.timedTopic === null ? [definition.topic] : [];
+  return [...chainOf(definition)].flatMap((step) => {
+    const source = step.kind === 'aggregate' && step.window && !step.window.at ? eventsOf(step) : null;
+    return source && source.declared?.at === undefined ? [source.topic] : [];
+  });
+};
+
 /**
  * Chooses one declaration for each topic, as `topicsOf` describes. `definitions` must include the implied streams.
- * @throws TidelineError `bad-option` if two declarations of one name have the same rank and fail `isSame`
+ * @throws TidelineError `bad-option` if two declarations of one name have the same rank and fail `isSame`, or a view would miss its topic's `at`
  */
 export const chosenDeclarations = (
   definitions: readonly ViewDefinition[],
@@ -52,6 +62,12 @@ export const chosenDeclarations = (
       }
       found.set(declared.name, first.declared);
     }
+  }
+  for (const view of definitions.filter((each) => each.version === Math.max(...versionsOf(each)))) {
+    const missed = untimedTopicsOf(view).find((topic) => found.get(topic)?.at !== undefined);
+    if (missed === undefined) continue;
+    const message = `topic ${missed} has the option at, which view ${view.name} would ignore: give events() the topic's declaration, not its name`;
+    throw new TidelineError('bad-option', message);
   }
   return found;
 };

@@ -4,9 +4,11 @@ import type { FeedSelection } from '#wire';
 import { DECLARED_AT } from '../boundary/places.js';
 import type { DeferredStates } from '../projection/deferred-states.js';
 import { ProjectionDefinition, emptyView, encodeState, type Step } from '../projection/definition.js';
+import { withDeclaredTime } from '../projection/event-time.js';
 import { bytesOfKey } from '../projection/key-text.js';
 import { untypedRuleOf, type UntypedRule } from '../projection/untyped-records.js';
 import type { ViewEvent } from '../projection/view-event.js';
+import type { DeclaredTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
 import type { Input } from './aggregates.js';
 import { Grouping, NO_INPUTS, fieldsKeyOf, groupKeyOf, type Contribution, type RowContribution } from './grouping.js';
@@ -92,6 +94,8 @@ export class PartialAggregates extends ProjectionDefinition {
   private readonly firstGrouping: FirstGrouping;
   private readonly valuesOf: ReturnType<typeof resultsOf>;
   private readonly collectsInputs: boolean;
+  /** The topic, if the aggregate has a window and the topic has the option `at`. */
+  private readonly timedTopic: DeclaredTopic | null;
 
   constructor(step: AggregateStep, of: { readonly view: ViewStep; readonly number: number; readonly edition: string }) {
     const { name, version, onError = 'dead-letter', from, [DECLARED_AT]: place = null } = of.view.options;
@@ -114,6 +118,7 @@ export class PartialAggregates extends ProjectionDefinition {
     this.isDraft = of.edition !== '';
     const { fields, window, aggregates } = step;
     const inputs = Object.values(aggregates).flatMap(functionsOf);
+    this.timedTopic = window !== undefined && declared?.at !== undefined ? declared : null;
     this.code = [
       ...steps.map(({ apply }) => apply),
       fields,
@@ -121,6 +126,7 @@ export class PartialAggregates extends ProjectionDefinition {
       window?.keepMs,
       ...inputs,
       ...codeOfUpgrade(declared),
+      ...(this.timedTopic === null ? [] : [this.timedTopic.at]),
     ];
   }
 
@@ -148,9 +154,10 @@ export class PartialAggregates extends ProjectionDefinition {
   ): Step {
     try {
       // All functions of the user run before anything is added, so an event that makes one throw adds nothing.
-      const contributions = this.boundary.run(event, () =>
-        this.valuesOf(event.value, event).map((value) => grouping.contributionOf(value, event)),
-      );
+      const contributions = this.boundary.run(event, () => {
+        const timed = this.timedTopic === null ? event : withDeclaredTime(this.timedTopic, event);
+        return this.valuesOf(event.value, timed).map((value) => grouping.contributionOf(value, timed));
+      });
       let [step, late] = [NOTHING, 0];
       for (const contribution of contributions) {
         const { pane } = contribution;

@@ -112,11 +112,15 @@ const recordOfChange = (change: ViewChange): FoldedEvent =>
       }
     : { key: Buffer.from(change.key) };
 
-/** The order of the views would decide between two values of `delayMs`. Other differences pass, so that a test may make its schemas twice. */
+/** The order of the views would decide between two values of `delayMs` or `at`. Other differences pass, so that a test may make its schemas twice. */
 const plannedOf = (views: readonly ViewDeclaration[]): PlannedViews => {
   const definitions = views.map((view) => viewDefinitionOf(view));
   const planned = new PlannedViews(definitions);
-  chosenDeclarations(withImplied(definitions), [], (one, other) => one.delayMs === other.delayMs);
+  chosenDeclarations(
+    withImplied(definitions),
+    [],
+    (one, other) => one.delayMs === other.delayMs && String(one.at) === String(other.at),
+  );
   return planned;
 };
 
@@ -253,6 +257,17 @@ export class TestViews {
       this.appendPublished();
       this.time.pass(this.now);
     } while (this.now < end);
+  }
+
+  /**
+   * Lets time pass in which no topic takes writes, as while the only node is down. The streams' time stands still meanwhile, and for the three
+   * seconds after it in which producers repeat their appends. So append the events of the outage next, with their own timestamps.
+   */
+  outage(ms: number): void {
+    if (!Number.isSafeInteger(ms) || ms < 1) throw wrongTime('outage takes a whole number of ms from 1', ms);
+    this.now += ms;
+    this.time.meetOutage(ms, this.now);
+    this.advance(0);
   }
 
   /** All streams take their input before any record is appended, so that each gets its offsets in order. */

@@ -1,5 +1,6 @@
 import { shown } from '../boundary/shown-value.js';
 import { isTtl } from '../projection/definition.js';
+import { TIME_MAX } from '../projection/event-time.js';
 import type { WindowOptions } from './steps.js';
 import { DAY_MS, TimeZone } from './time-zone.js';
 
@@ -8,8 +9,6 @@ import { DAY_MS, TimeZone } from './time-zone.js';
  * one pane, however many windows it is in. With a time zone, a pane is a run of that zone's days, so panes differ in length.
  */
 export const WINDOWS_PER_EVENT_MAX = 100;
-/** The end of the year 9999. ISO texts of later times do not sort by time. */
-const TIME_MAX = 253_402_300_799_999;
 /** Ten years. Window starts, which may precede a row's time by this much, then stay ordinary dates. */
 const WINDOW_MS_MAX = 3660 * DAY_MS;
 /** The panes of a time zone are counted from this day, 5 January 1970, so that weeks begin on Monday. */

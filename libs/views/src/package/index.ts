@@ -15,7 +15,14 @@ export {
   type ViewType,
 } from '../index.js';
 export type { PostgresBinding, PostgresEvents, PostgresRows } from '../index.js';
-export { topic, type DeclaredTopic, type EventTopic, type TopicOptions, type ValueTopic } from '../index.js';
+export {
+  topic,
+  type DeclaredTopic,
+  type EventTopic,
+  type TimedRecord,
+  type TopicOptions,
+  type ValueTopic,
+} from '../index.js';
 export { fold, type Fold, type FoldOptions, type StateOf } from '../index.js';
 export { DerivedView, Events, Groups, Stream, Table, TestViews } from '../index.js';
 export { avg, count, countDistinct, events, max, min, sum, table, testViews, top } from '../index.js';

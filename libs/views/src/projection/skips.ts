@@ -66,6 +66,11 @@ export class Skips {
     return true;
   }
 
+  /** Whether a call for the event at this offset has been skipped already. */
+  hasTaken(offset: Offset): boolean {
+    return this.taken.some((name) => name.endsWith(`/${offset}`));
+  }
+
   /** Called at a skip's own record. Returns false if the view has made the call, and must be built anew. */
   meet(call: SkippedCall): boolean {
     const name = this.nameOf(call);

@@ -32,7 +32,7 @@ export interface ViewEvent<Value = unknown> {
   readonly offset: Offset;
   /** The time of the append, which is the same on every host. `Date` gives it too. */
   readonly logTime: LogTime;
-  /** The producer's timestamp, in ms since the epoch. */
+  /** The producer's timestamp, in ms since the epoch. In a stream or a window, it is the time of the topic's `at` if there is one. */
   readonly timestamp: number;
 }
 

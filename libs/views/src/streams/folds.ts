@@ -26,9 +26,12 @@ export const PARTNERS_MAX = 15_000;
 
 export interface TimeOptions<Value> {
   /**
-   * Returns the event's time, in ms since the epoch. Default: the record's timestamp, or the stream time if the timestamp is more than five
-   * minutes ahead of its append. Streams order their events by timestamps, so the two must agree within `graceMs`. A result that is more than 30
-   * days ahead stays in its own window, and closes no other. To bound it more closely: `({ time }, { streamTime }) => Math.min(time, streamTime)`.
+   * Returns the event's time, in ms since the epoch. Prefer the topic's option `at`: this one is a second time, which `delayMs` does not cover,
+   * so it must agree with the event's timestamp within `graceMs`. Default: that timestamp. If it is more than five minutes ahead of its append,
+   * the event is late, and counts at the stream time.
+   *
+   * A result that is more than 30 days ahead stays in its own window, and closes no other. To bound it more closely:
+   * `({ time }, { streamTime }) => Math.min(time, streamTime)`.
    */
   readonly at?: (value: Value, event: FoldEvent) => number;
   /**

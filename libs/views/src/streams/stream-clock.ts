@@ -14,6 +14,7 @@ import type { Delays, Mark, TimeMode, TimeNote, TimeSettings } from '#wire';
 import { isEventAt } from '../projection/projection.js';
 import { CLOCK_NOTE, SEND_TIMES_NOTE, clockNoteOf, type ClockNote, type RuleNote } from './clock-note.js';
 import { AHEAD_MS_MAX, PUNCTUAL_MS, PartitionTime, keyHashAt, timeStateAt } from './partition-time.js';
+import { NO_TIME } from './record-times.js';
 import * as ruleOf050 from './rule-of-050.js';
 
 export const NO_DELAYS: Delays = { minMs: 0, maxMs: 0 };
@@ -30,6 +31,13 @@ interface OpenBatch {
   times: number[] | null;
   /** Whether some event is ahead of the watermark. */
   mustWait: boolean;
+}
+
+interface BatchCircumstances {
+  /** Whether events of earlier batches wait. */
+  readonly hasWaiting: boolean;
+  /** The time of each record of a producer's batch, if the topic has the option `at`. */
+  readonly timesByAt: readonly number[] | undefined;
 }
 
 /** Whether the record is a change of a table. In an undeclared topic, a put is known by having neither a type nor a timestamp of its own. */
@@ -172,12 +180,7 @@ export class StreamClock {
    * Called before each batch, and again whenever a batch is taken up after a pause. `timeNote` is the batch's note for this stream. Returns
    * the stream time that is reached before the batch's first record, unless marks tell the time.
    */
-  meetBatch(
-    batch: Buffer,
-    logTime: LogTime,
-    timeNote: TimeNote | null,
-    { hasWaiting }: { readonly hasWaiting: boolean },
-  ): number {
+  meetBatch(batch: Buffer, logTime: LogTime, timeNote: TimeNote | null, circumstances: BatchCircumstances): number {
     const { note } = this;
     if (note.rule === undefined) ruleOf050.meetElection(note, batch, logTime);
     note.logTime = asLogTime(Math.max(note.logTime, logTime));
@@ -186,7 +189,7 @@ export class StreamClock {
     if (times !== null || batchSourceTime(batch) !== null) note.mode = 'marks';
     if (timeNote !== null) this.meetNote(timeNote);
     if (note.rule === undefined) return ruleOf050.goesByTimestamps(note) ? (timeNote?.time ?? 0) : logTime;
-    if (this.open?.lastOffset !== batchLastOffset(batch)) this.open = this.opened(batch, timeNote, hasWaiting);
+    if (this.open?.lastOffset !== batchLastOffset(batch)) this.open = this.opened(batch, timeNote, circumstances);
     return this.open.times === null && !batchIsControl(batch) ? logTime : 0;
   }
 
@@ -282,7 +285,7 @@ export class StreamClock {
     note.rule = { settings, time: time.state, resumesAt: null, hasProducers: false, passed };
   }
 
-  private opened(batch: Buffer, timeNote: TimeNote | null, hasWaiting: boolean): OpenBatch {
+  private opened(batch: Buffer, timeNote: TimeNote | null, { hasWaiting, timesByAt }: BatchCircumstances): OpenBatch {
     const { mode, logTime } = this.note;
     const rule = this.note.rule!;
     const { delayMs, followsCommits } = rule.settings;
@@ -300,7 +303,8 @@ export class StreamClock {
     }
     rule.hasProducers = true;
     open.mustWait = mode !== 'marks' && hasWaiting;
-    if (mode === 'history' || delayMs > 0 || time.heldUntil > 0 || open.mustWait) this.timeEvents(batch, open);
+    if (mode === 'history' || delayMs > 0 || time.heldUntil > 0 || open.mustWait)
+      this.timeEvents(batch, open, timesByAt);
     return open;
   }
 
@@ -318,17 +322,18 @@ export class StreamClock {
     time.meetOutage({ from, backAt: isHandover ? from : backAt, until: backAt + Math.max(retryMs, 2 * aheadMs) });
   }
 
-  private timeEvents(batch: Buffer, open: OpenBatch): void {
+  private timeEvents(batch: Buffer, open: OpenBatch, timesByAt: readonly number[] | undefined): void {
     const [{ time }, { settings }] = [open, this.note.rule!];
     const [timestamps, indexes, times]: number[][] = [[], [], []];
-    // Only in a history do the events tell the present.
+    // Only in a history do the events tell the present. The commits of a database all have one clock.
+    const hasManyClocks = !settings.followsCommits || timesByAt !== undefined;
     const keys: (number | null)[] | undefined =
-      settings.knowsFastClocks && this.mode === 'history' && !settings.followsCommits ? [] : undefined;
+      settings.knowsFastClocks && this.mode === 'history' && hasManyClocks ? [] : undefined;
     const circumstances = { appendedBy: this.note.logTime, keepsOrder: settings.followsCommits, keys };
     this.forEachRecord(batch, (cursor) => {
       times.push(time.watermark);
-      if (!isEventAt(cursor)) return;
-      timestamps.push(cursor.timestamp);
+      if (!isEventAt(cursor) || timesByAt?.[cursor.index] === NO_TIME) return;
+      timestamps.push(timesByAt?.[cursor.index] ?? cursor.timestamp);
       indexes.push(cursor.index);
       keys?.push(keyHashAt(cursor));
       circumstances.keepsOrder ||= keepsOrder(cursor, settings);

@@ -70,6 +70,8 @@ export class StreamDefinition extends ProjectionDefinition {
   readonly restamps: boolean;
   /** Whether the state goes by the events' timestamps, or only by their order. It does neither if its call has the option `at`. */
   readonly goesBy: 'timestamps' | 'order' | null;
+  /** The source's declaration if it has the option `at`, and otherwise null. */
+  readonly timedTopic: DeclaredTopic | null;
   /** The declarations of the source and the written topics, as far as the stream was given them. */
   readonly declaredTopics: readonly DeclaredTopic[];
   private readonly openTable: FoldStep['openTable'];
@@ -104,13 +106,15 @@ export class StreamDefinition extends ProjectionDefinition {
     this.restamps = fold?.call === 'fold' || fold?.hasAt === true;
     const isByOrder = fold?.call === 'fold' || fold?.call === 'deduplicate';
     this.goesBy = fold === undefined || fold.hasAt === true ? null : isByOrder ? 'order' : 'timestamps';
+    this.timedTopic = source.declared?.at === undefined ? null : source.declared;
     this.declaredTopics = [source.declared, stream.target, lateTo].filter(isDeclaredTopic);
     // A timer of a user's fold gives its records its own time.
     const ofUsers = (delays: Delays): Delays => (fold?.expired ? { ...delays, minMs: 0 } : delays);
     this.delaysAfter = fold?.delaysAfter ?? ofUsers;
     this.lookedUp = steps.flatMap((step) => (step.kind === 'lookup' ? viewOfLookup(step) : []));
     this.boundary.sources = [this.topic, ...this.lookedUp];
-    this.code = [...codeOf(stream.input), fold?.ttlMs, this.target, type, ...this.writtenTopics.slice(1)];
+    const at = this.timedTopic === null ? [] : [this.timedTopic.at];
+    this.code = [...codeOf(stream.input), fold?.ttlMs, this.target, type, ...this.writtenTopics.slice(1), ...at];
     this.chain = new StreamChain(stream, this);
   }
 

@@ -23,6 +23,13 @@ export class StreamGraph {
     return this.streams.filter(({ target }) => target === topic);
   }
 
+  /** Returns the streams whose records reach the topic, directly or through other streams. */
+  streamsBefore(topic: string): StreamDefinition[] {
+    const before = new Set(this.into(topic));
+    for (const stream of before) for (const each of this.into(stream.topic)) before.add(each);
+    return [...before];
+  }
+
   /** Whether a stream with a state reads the topic, directly or through other streams. Its writers must then tell their time. */
   leadsToState(topic: string): boolean {
     return this.beforeStates.has(topic);
@@ -42,7 +49,7 @@ export class StreamGraph {
     return this.declarationOf(topic)?.delayMs ?? 0;
   }
 
-  private declarationOf(topic: string): DeclaredTopic | undefined {
+  declarationOf(topic: string): DeclaredTopic | undefined {
     return this.declared?.byName.get(topic) ?? this.givenTopics.get(topic);
   }
 
@@ -53,13 +60,12 @@ export class StreamGraph {
 
   /** Returns the settings of a stream whose source follows no other system. */
   settingsOf({ topic, target, isStateless }: StreamDefinition): TimeSettings {
-    const before = new Set(this.into(topic));
-    for (const stream of before) for (const each of this.into(stream.topic)) before.add(each);
-    const topics = [topic, ...[...before].map((stream) => stream.topic)];
+    const before = this.streamsBefore(topic);
+    const topics = [topic, ...before.map((stream) => stream.topic)];
     return {
       delayMs: this.delayMsOf(topic),
       isExact: topics.every((each) => this.into(each).length > 0 || this.delayMsOf(each) > 0),
-      isRestamped: [...before].some(({ restamps }) => restamps),
+      isRestamped: before.some(({ restamps }) => restamps),
       hasValues: this.declarationOf(topic)?.kind === 'values',
       followsCommits: false,
       reachesState: !isStateless || this.leadsToState(target),

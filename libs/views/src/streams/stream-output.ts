@@ -77,13 +77,14 @@ export const recordOf = (
 };
 
 /** Returns a copy of the event's record, which is at the cursor. A record without a type gets the one that its topic implies. */
-export const originalRecordOf = ({ type, recordHeaders }: StreamEvent, cursor: RecordCursor): StreamRecord => {
+export const originalRecordOf = (event: StreamEvent, cursor: RecordCursor): StreamRecord => {
+  const { type, recordHeaders, timestamp } = event;
   const { key, value } = cursor;
   return {
     key: key && Buffer.from(key),
     value: value && Buffer.from(value),
     type: type ?? undefined,
-    timestamp: timestampOf(cursor),
+    timestamp: timestampOf({ timestamp, logTime: cursor.logTime }),
     headers: recordHeaders,
   };
 };

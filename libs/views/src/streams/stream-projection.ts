@@ -4,6 +4,7 @@ import { RecordAttribute, batchFirstOffset, batchLength, streamNoteAt } from '#w
 import type { RecordCursor, TimeSettings } from '#wire';
 import { unpackedFailure, type Failure } from '../boundary/boundary.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
+import { withDeclaredTime } from '../projection/event-time.js';
 import { textOfKey } from '../projection/key-text.js';
 import { batchOfEvent, encodeParked } from '../projection/parked-event.js';
 import { Projection, isEventAt } from '../projection/projection.js';
@@ -14,6 +15,7 @@ import { withLatePeak } from './late-delays.js';
 import { LateList } from './late-list.js';
 import { IN_TIME, latenessOf, toleranceMsOf, type Lateness } from './lateness.js';
 import { aheadMsOf } from './partition-time.js';
+import { NO_TIME, RecordTimes, eventForTime, timeByAt } from './record-times.js';
 import { SESSIONS_KEPT_MS, SentSessions } from './sent-sessions.js';
 import { ShownStates } from './shown-states.js';
 import { isTable, madeTable, storedSpansOf, storedStateOf } from './stored-states.js';
@@ -47,6 +49,7 @@ export class StreamProjection extends Projection implements FoldTime {
   /** Null while the stream goes by log time, as in 0.4.0. */
   clock: StreamClock | null;
   readonly waiting: WaitingEvents;
+  readonly recordTimes: RecordTimes | null;
   /** True for a test that has no present, in which no timestamp is in the future. */
   believesClocks = false;
   readonly outbox: StreamOutbox;
@@ -88,6 +91,7 @@ export class StreamProjection extends Projection implements FoldTime {
     this.clock = StreamClock.of(map);
     if (this.clock !== null) this.outbox.last = this.clock.place;
     this.waiting = new WaitingEvents(map);
+    this.recordTimes = definition.timedTopic && new RecordTimes((cursor) => this.timeAt(cursor));
     this.table = new ShownStates(map, definition);
     this.sent = new SentSessions(map);
     this.fullKeys = new FullKeys(map, this.parked, partition);
@@ -342,8 +346,10 @@ export class StreamProjection extends Projection implements FoldTime {
     if (typeof event === 'string') return { message: event };
     const isEvent = cursor.offset === offset || event.headers[FAILED_IN] === undefined;
     if (isEvent && event.bytes === null) return null;
-    const typed = isEvent ? typedBy(this.untypedAt(cursor), event) : event;
-    if (typed === null) return NO_TYPE;
+    const read = isEvent ? typedBy(this.untypedAt(cursor), event) : event;
+    if (read === null) return NO_TYPE;
+    const typed = isEvent ? this.withOwnTime(read, offset) : read;
+    if ('message' in typed) return typed;
     const timed = this.timed(typed, cursor, { isReplayed: cursor.offset !== offset });
     const outcome = isEvent ? this.definition.chain.apply(timed, this.stateOf, this) : retried(event, cursor, this);
     if (outcome.isLate && this.definition.lateTo !== null) {
@@ -352,11 +358,35 @@ export class StreamProjection extends Projection implements FoldTime {
     }
     const failure = this.store(outcome.step, offset, logTime);
     if (failure !== null) return failure;
-    const cause = { key: event.keyBytes, offset, sendTime: this.sendTimeOf(cursor) };
+    const cause = {
+      key: event.keyBytes,
+      offset,
+      sendTime: this.sendTimeOf(cursor, (typed === read ? cursor : typed).timestamp),
+    };
     this.send(outcome, firstRulePlace ?? this.nextPlace(), cause);
     this.notePassed(Math.min(timed.timestamp, this.now));
     if (outcome.isLate) this.noteLate(typed, cursor);
     return null;
+  }
+
+  /** See RecordTimes. A call that is stopped halts the stream, since a faster host may have got a time from it. */
+  private timeAt(cursor: RecordCursor): number | null {
+    const { definition } = this;
+    const event = eventForTime(cursor, this.partition);
+    if (event === null || this.skips.takes(this.at.offset, event.offset)) return NO_TIME;
+    const time = definition.guarded(event, () => timeByAt(definition.timedTopic!, event) ?? NO_TIME);
+    if (typeof time === 'number') return time;
+    if (time.overrun === undefined) return NO_TIME;
+    this.park(batchOfEvent(cursor), { ...time, key: cursor.key }, event.offset);
+    return null;
+  }
+
+  /** Returns the event with the time of its topic's `at`. `offset` is the event's own, or that of the record which replays it. */
+  private withOwnTime(event: StreamEvent, offset: Offset): StreamEvent | Failure {
+    const { definition } = this;
+    const { timedTopic } = definition;
+    if (timedTopic === null) return event;
+    return this.skips.hasTaken(offset) ? SKIPPED : definition.guarded(event, () => withDeclaredTime(timedTopic, event));
   }
 
   /** Sets the lateness of the event. One whose producer gave no timestamp is never late: it is returned with the time of its arrival. */
@@ -371,8 +401,8 @@ export class StreamProjection extends Projection implements FoldTime {
     if (rule === null || isReplayed || !rule.settings.reachesState) return event;
     const { timestamp, logTime } = event;
     const sendTime = this.releasedTime ?? this.passage.sendTimes?.[cursor.index] ?? this.now;
-    if ((cursor.attributes & RecordAttribute.Timestamp) === 0 && sendTime - timestamp > toleranceMsOf(rule, event))
-      return { ...event, timestamp: sendTime };
+    const hasTime = (cursor.attributes & RecordAttribute.Timestamp) !== 0 || this.definition.timedTopic !== null;
+    if (!hasTime && sendTime - timestamp > toleranceMsOf(rule, event)) return { ...event, timestamp: sendTime };
     if (!this.definition.isStateless)
       this.lateness = latenessOf(
         { timestamp, logTime, sendTime, keepsOrder: keepsOrder(cursor, rule.settings) },
@@ -397,11 +427,11 @@ export class StreamProjection extends Projection implements FoldTime {
   readonly stateOf: StateReader = (key) =>
     (this.definition.chain.hasSpans ? storedSpansOf : storedStateOf)(this.map, key, this.now);
 
-  private sendTimeOf(cursor: RecordCursor): number {
+  private sendTimeOf(cursor: RecordCursor, timestamp: number): number {
     const [{ clock, releasedTime }, { sendTimes }] = [this, this.passage];
     if (clock === null) return this.at.logTime;
     if (cursor === this.cursor && sendTimes !== null) return clock.passOn(sendTimes[cursor.index]);
-    if (releasedTime === null && clock.mode !== 'marks') return clock.sendTimeOfEvent(cursor.timestamp);
+    if (releasedTime === null && clock.mode !== 'marks') return clock.sendTimeOfEvent(timestamp);
     return clock.sendAt(releasedTime ?? clock.time);
   }
 

@@ -244,3 +244,31 @@ test('the histories of two topics meet in the order of their timestamps, whichev
     for (const value of values) views.append(topic, { key: 'k', value, timestamp: LAST_WEEK + value });
   expect(views.records(all).map(({ value }) => value)).toEqual([1, 2, 3, 4, 5, 6]);
 });
+
+describe.each([
+  ['without delayMs', readings],
+  ['behind a stream', rekeyed],
+  ['with delayMs', events(topic('readings', { events: { reading: z.object({ at: z.number() }) }, delayMs: SECOND }))],
+])('the events that an outage has held up, %s,', (_, source) => {
+  const held = [1, 2, 3, 12, 13].map((seconds) => NOW + 5 * SECOND + seconds * SECOND);
+  const countsAfter = (...pause: ((views: TestViews) => void)[]) => {
+    const { values, note } = run(
+      source.finalWindows({ sizeMs: 10 * SECOND }, n),
+      NOW,
+      after(5 * SECOND),
+      ...pause,
+      ...held,
+      after(MINUTE),
+    );
+    return [values.map((window) => window.n), note.lateEvents];
+  };
+
+  test('are in time if the test states the outage, and they come within three seconds of its end', () => {
+    const outage = (views: TestViews) => views.outage(20 * SECOND);
+    expect(countsAfter(outage, after(2 * SECOND))).toEqual([[4, 2], 0]);
+    expect([countsAfter(after(20 * SECOND)), countsAfter(outage, after(MINUTE))]).toEqual([
+      [[1, 2], 3],
+      [[1, 2], 3],
+    ]);
+  });
+});

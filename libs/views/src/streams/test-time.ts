@@ -1,7 +1,9 @@
-import { encodeMark, encodeTimeNote, type TimeMode } from '#wire';
+import { ControlKind, RETRY_MS_AFTER, encodeControlBatch, encodeMark, encodeOutage, encodeTimeNote } from '#wire';
+import type { TimeMode } from '#wire';
 import type { ViewEvent } from '../projection/view-event.js';
 import { OLD_MS, PUNCTUAL_MS } from './partition-time.js';
 import { presentOfQuiet, spanOf, type Arrival } from './quiet-partitions.js';
+import { timeOfEvent } from './record-times.js';
 import { StreamGraph } from './stream-graph.js';
 import { TEST_BOOKMARK, type TestStream } from './test-stream.js';
 import type { TopicWriters } from './topic-writers.js';
@@ -16,6 +18,8 @@ export class TestTime {
   private readonly streams: readonly TestStream[];
   /** The last appends to each topic, while some stream reads a history. */
   private readonly appended = new Map<string, Arrival[]>();
+  /** The end of the last outage. */
+  private healthySince = 0;
 
   /** `apply` gives a control batch to one stream, and `lookUp` runs its lookups. Both append the records that follow. */
   constructor(
@@ -34,13 +38,23 @@ export class TestTime {
     }
   }
 
-  noteEvent(topic: string, { logTime, timestamp }: ViewEvent): void {
+  noteEvent(topic: string, event: ViewEvent): void {
     if (this.inHistory.length === 0) return;
+    const { logTime } = event;
+    const timestamp = timeOfEvent(this.graph.declarationOf(topic), event);
+    if (timestamp === null) return;
     const keptMs = 2 * (this.chainDelayMsOf(topic) + OLD_MS);
     const kept = (this.appended.get(topic) ?? []).filter((each) => logTime - each.logTime < keptMs);
     const same = kept.at(-1)?.logTime === logTime ? kept.pop()! : null;
     const span = spanOf(same === null ? [timestamp] : [same.earliest, same.latest, timestamp], logTime);
     this.appended.set(topic, [...kept, { partition: topic, delayMs: this.graph.delayMsOf(topic), ...span }]);
+  }
+
+  /** Tells every stream of an outage that has ended now, as the leader of its source would. */
+  meetOutage(lastedMs: number, now: number): void {
+    this.healthySince = now;
+    const outage = encodeOutage({ retryMs: RETRY_MS_AFTER.restart, lastedMs });
+    for (const stream of this.streams) this.apply(stream, encodeControlBatch(ControlKind.TimeRecord, outage, now));
   }
 
   /** Returns the first time after `now` at which a timer or a waiting event may be due, or a history may end. */
@@ -53,7 +67,11 @@ export class TestTime {
         arrivals.map(({ logTime }) => logTime + ms),
       ),
     );
-    return [...timers, ...ends].reduce((first, time) => (time > now ? Math.min(first, time) : first), Infinity);
+    const resumes = this.streams.map(({ projection }) => projection.clock!.heldUntil);
+    return [...timers, ...ends, ...resumes].reduce(
+      (first, time) => (time > now ? Math.min(first, time) : first),
+      Infinity,
+    );
   }
 
   /** Applies the events, and runs the timers and lookups, whose time has come. `streams` are the first ones in their order. */
@@ -108,9 +126,10 @@ export class TestTime {
   /** A chain that has never had an event can still get a history. */
   private isOver({ definition }: TestStream, now: number): boolean {
     const arrivals = this.graph.firstTopicsWith(definition.topic).flatMap((topic) => this.appended.get(topic) ?? []);
+    const { healthySince } = this;
     const delayMs = this.chainDelayMsOf(definition.topic);
     return (
-      arrivals.length > 0 && presentOfQuiet({ arrivals, now, healthySince: 0, delayMs, quietMs: QUIET_MS }) === 'live'
+      arrivals.length > 0 && presentOfQuiet({ arrivals, now, healthySince, delayMs, quietMs: QUIET_MS }) === 'live'
     );
   }
 

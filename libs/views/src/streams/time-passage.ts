@@ -1,9 +1,10 @@
 import { NO_OFFSET, asOffset, type LogTime } from '#kernel';
 import type { Entry, Position } from '#maps';
-import { batchFirstOffset, batchIsControl, batchLastOffset, markIn, timeNoteIn } from '#wire';
+import { batchFirstOffset, batchIsControl, batchLastOffset, batchSourceTime, markIn, timeNoteIn } from '#wire';
 import type { Mark, RecordCursor } from '#wire';
 import type { Projection } from '../projection/projection.js';
 import { stoppedCallOf } from '../projection/skips.js';
+import type { RecordTimes } from './record-times.js';
 import type { StreamClock } from './stream-clock.js';
 import type { WaitingEvents } from './waiting-events.js';
 
@@ -12,6 +13,8 @@ export interface TimedStream extends Pick<Projection, 'map' | 'halt'> {
   readonly definition: { readonly name: string; readonly isStateless: boolean };
   readonly clock: StreamClock | null;
   readonly waiting: WaitingEvents;
+  /** Null unless the source has the option `at`. */
+  readonly recordTimes: RecordTimes | null;
   beginOwnTime(): StreamClock;
   runTimer(entry: Entry): void;
   applyWaiting(cursor: RecordCursor, sendTime: number): void;
@@ -53,7 +56,12 @@ export class TimePassage {
       stream.map.moveTime(logTime);
     }
     const clock = stream.beginOwnTime();
-    const reached = clock.meetBatch(batch, logTime, note, { hasWaiting: stream.waiting.events > 0 });
+    const isOfProducer = !batchIsControl(batch) && batchSourceTime(batch) === null;
+    if (isOfProducer && stream.recordTimes?.read(batch, overdue) === false) return false;
+    const reached = clock.meetBatch(batch, logTime, note, {
+      hasWaiting: stream.waiting.events > 0,
+      timesByAt: stream.recordTimes?.times,
+    });
     const mark = markIn(batch);
     if (mark !== null) return this.passMark(clock, mark, batch, overdue);
     const hasMarks = clock.mode === 'marks';

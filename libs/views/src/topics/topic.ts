@@ -13,9 +13,30 @@ import {
 } from './postgres-binding.js';
 import { isSchema, misfitsOf, type InputOf, type OutputOf, type Schema } from './schema.js';
 import { declaredUniqueOf, indexOfUnique, uniqueProblem, uniquesOf, type DeclaredUnique } from './unique.js';
-import { upgradeProblem, type UpgradeFunction } from './upgrade.js';
+import { isOrdinaryFunction, upgradeProblem, type UpgradeFunction } from './upgrade.js';
 
 export type EventSchemas = Readonly<Record<string, Schema>>;
+
+/** The record of an event, as the option `at` of its topic gets it. */
+export interface TimedRecord<Type = string | null> {
+  readonly type: Type;
+  readonly key: string | null;
+  /** The record's own timestamp, in ms since the epoch. */
+  readonly timestamp: number;
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+interface EventTimeOption<Value, Type> {
+  /**
+   * Returns the time of an event: ms since the epoch, a `Date`, or an ISO 8601 text with a zone. It gets the value as readers get it, and must
+   * be pure. Streams, `delayMs` and the windows of derived views then go by that time in place of the record's timestamp. Their functions get it as
+   * `event.timestamp`, and a stream's records carry it on. The stored record keeps its own timestamp.
+   *
+   * If it throws or returns no time, each of those views skips and lists the event. Its text is part of their code, so raise their versions
+   * when you add or change it.
+   */
+  readonly at?: (value: Value, record: TimedRecord<Type>) => number | Date | string;
+}
 
 interface Declared {
   readonly name: string;
@@ -27,6 +48,7 @@ interface Declared {
   readonly upgrade?: UpgradeFunction | Readonly<Record<string, UpgradeFunction>>;
   readonly postgres?: PostgresBinding;
   readonly delayMs?: number;
+  readonly at?: (value: unknown, record: TimedRecord) => unknown;
 }
 
 const ON_DELETE = ['delete', 'null', 'refuse'] as const;
@@ -64,7 +86,7 @@ export interface TopicOptions extends GivenTopicSettings {
   /** With `client`, nodes accept any write, and only typed clients validate. Default `node`. */
   readonly check?: Declared['check'];
   /**
-   * How long after its timestamp a producer may append an event, in ms from 1 up to 30 days. A stream with a state holds each event back for
+   * How long after its timestamp, or its time by `at`, a producer may append an event, in ms from 1 up to 30 days. A stream with a state holds each event back for
    * that long, in memory, and applies the events in the order of their timestamps. So none of them is late, and the results come that much
    * later. The time of outages does not count. Without the option, streams apply events at once, and expect them within a second.
    * A changed value needs no new version of a stream, and counts for the events from then on.
@@ -111,6 +133,7 @@ interface GivenOptions extends TopicOptions {
   readonly unique?: unknown;
   readonly belongsTo?: unknown;
   readonly postgres?: unknown;
+  readonly at?: unknown;
 }
 
 type NamesIn<Setting extends keyof GivenTopicSettings> = OptionNames<Extract<GivenTopicSettings[Setting], object>>;
@@ -125,6 +148,7 @@ const OPTIONS: OptionNames<GivenOptions> = {
   belongsTo: true,
   postgres: true,
   delayMs: true,
+  at: true,
   partitions: true,
   copies: true,
   retention: { ms: true, bytes: true } satisfies NamesIn<'retention'>,
@@ -198,12 +222,14 @@ const parentsOf = (belongsTo: unknown): Pick<ValueTopic, 'belongsTo' | 'onDelete
 };
 
 const problemOf = (name: string, options: GivenOptions): string | null => {
-  const { value, events, check, upgrade, by, unique, belongsTo, postgres, delayMs = 1, ...settings } = options;
+  const { value, events, check, upgrade, by, unique, belongsTo, postgres, delayMs = 1, at, ...settings } = options;
   const unknown = Object.keys(options).find((option) => !Object.hasOwn(OPTIONS, option));
   if (unknown !== undefined) return `there is no option ${unknown}. ${adviceOnOption(unknown, OPTIONS)}`;
   if (check !== undefined && check !== 'node' && check !== 'client') return 'check is node or client';
   if (!Number.isInteger(delayMs) || delayMs < 1 || delayMs > DELAY_MS_MAX)
     return `delayMs is a whole number from 1 to ${DELAY_MS_MAX} (30 days), not ${shown(delayMs)}. Leave it out if the producers are punctual`;
+  if (at !== undefined && !isOrdinaryFunction(at))
+    return `at is an ordinary function that returns an event's time, such as (tap) => tap.at, not ${shown(at)}`;
   if ((value === undefined) === (events === undefined)) return 'it has either value or events';
   const schemas = events === undefined ? [['value', value]] : Object.entries(events ?? {});
   if (schemas.length === 0 || isSchema(events)) return 'events has a schema for each type, as { placed: schema }';
@@ -292,37 +318,39 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
  */
 export function topic<Value extends Schema>(
   name: string,
-  options: TopicOptions & {
-    readonly value: Value & Storable<Value>;
-    readonly events?: undefined;
-    readonly upgrade?: (stored: Stored) => InputOf<NoInfer<Value>>;
-    /** The indexes that serve `find`. They see each value as its readers get it. */
-    readonly by?: By<OutputOf<NoInfer<Value>>>;
-    /**
-     * Fields whose value no two entries share. A list stands for its fields together. Null and a missing field are exempt.
-     * With `{ fields: 'email', where: { deletedAt: null } }`, so is every entry that does not match `where`, which is that of `find`.
-     */
-    readonly unique?: readonly UniqueOption<OutputOf<NoInfer<Value>>>[];
-    /**
-     * The parent topic of each field that holds a key, or this topic's own name. An entry needs its parent, and is deleted with it.
-     * `{ topic: users, onDelete: 'null' }` keeps the entry and sets its field to null, and `onDelete: 'refuse'` keeps the parent.
-     */
-    readonly belongsTo?: {
-      readonly [Field in KeyFieldOf<OutputOf<NoInfer<Value>>>]?: ValueTopic | string | Relation;
-    };
-    /** The table that the topic follows, or fills, on a node with `--postgres`. */
-    readonly postgres?: PostgresRows<keyof InputOf<NoInfer<Value>> & string, OutputOf<NoInfer<Value>>>;
-  },
+  options: TopicOptions &
+    EventTimeOption<OutputOf<NoInfer<Value>>, string | null> & {
+      readonly value: Value & Storable<Value>;
+      readonly events?: undefined;
+      readonly upgrade?: (stored: Stored) => InputOf<NoInfer<Value>>;
+      /** The indexes that serve `find`. They see each value as its readers get it. */
+      readonly by?: By<OutputOf<NoInfer<Value>>>;
+      /**
+       * Fields whose value no two entries share. A list stands for its fields together. Null and a missing field are exempt.
+       * With `{ fields: 'email', where: { deletedAt: null } }`, so is every entry that does not match `where`, which is that of `find`.
+       */
+      readonly unique?: readonly UniqueOption<OutputOf<NoInfer<Value>>>[];
+      /**
+       * The parent topic of each field that holds a key, or this topic's own name. An entry needs its parent, and is deleted with it.
+       * `{ topic: users, onDelete: 'null' }` keeps the entry and sets its field to null, and `onDelete: 'refuse'` keeps the parent.
+       */
+      readonly belongsTo?: {
+        readonly [Field in KeyFieldOf<OutputOf<NoInfer<Value>>>]?: ValueTopic | string | Relation;
+      };
+      /** The table that the topic follows, or fills, on a node with `--postgres`. */
+      readonly postgres?: PostgresRows<keyof InputOf<NoInfer<Value>> & string, OutputOf<NoInfer<Value>>>;
+    },
 ): ValueTopic<Value>;
 export function topic<Events extends EventSchemas>(
   name: string,
-  options: TopicOptions & {
-    readonly events: Events & { readonly [Type in keyof Events]: Storable<Events[Type]> };
-    readonly value?: undefined;
-    readonly upgrade?: EventUpgrade<NoInfer<Events>>;
-    /** The outbox or the messages that the topic follows on a node with `--postgres`. */
-    readonly postgres?: PostgresEvents;
-  },
+  options: TopicOptions &
+    EventTimeOption<OutputOf<NoInfer<Events>[keyof Events]>, keyof Events & string> & {
+      readonly events: Events & { readonly [Type in keyof Events]: Storable<Events[Type]> };
+      readonly value?: undefined;
+      readonly upgrade?: EventUpgrade<NoInfer<Events>>;
+      /** The outbox or the messages that the topic follows on a node with `--postgres`. */
+      readonly postgres?: PostgresEvents;
+    },
 ): EventTopic<Events>;
 export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   const badName = topicNameProblem(String(name));
@@ -330,7 +358,7 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   const problem = problemOf(name, options);
   if (problem !== null) throw new TidelineError('bad-option', `topic ${name}: ${problem}`);
   noteUnknownOptions('topic', topic, options, OPTIONS);
-  const { value, events, check = 'node', upgrade, by, unique, belongsTo, postgres, delayMs, ...stated } = options;
+  const { value, events, check = 'node', upgrade, by, unique, belongsTo, postgres, delayMs, at, ...stated } = options;
   const settings = withPostgresDefaults(stated, postgres as PostgresBinding | undefined);
   const ofFields = Object.entries({
     by,
@@ -347,6 +375,7 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
     ...(upgrade !== undefined && { upgrade }),
     ...(postgres !== undefined && { postgres }),
     ...(delayMs !== undefined && { delayMs }),
+    ...(at !== undefined && { at }),
   };
   return Object.defineProperty(declared, DECLARED, { value: placeOfCaller(topic) }) as DeclaredTopic;
 }

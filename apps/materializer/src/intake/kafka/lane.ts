@@ -1,5 +1,5 @@
 import type { PartitionEnd, TailChunk } from '#command-log';
-import { AHEAD_MS_MAX, PartitionTime, timeStateAt, type DeclaredTopic } from '#views';
+import { AHEAD_MS_MAX, NO_TIME, PartitionTime, keyHashAt, timeOfRecord, timeStateAt, type DeclaredTopic } from '#views';
 import { RecordCursor, batchLastOffset, batchLength, batchTerm, forEachBatch, type LogRecord } from '#wire';
 import type { IntakeTarget } from '../intake-target.js';
 import type { LaneProgress } from './followed-state.js';
@@ -28,8 +28,9 @@ export class Lane {
   headTime = 0;
   headTerm = 0;
   private first: Taken | null = null;
-  /** The timestamps of the fetched records. Those before `met` have been given their time. */
+  /** The timestamps of the fetched records, or the results of `at`, and their keys. Those before `met` have been given their send time. */
   private readonly timestamps: number[] = [];
+  private readonly keys: (number | null)[] = [];
   private met = 0;
   private readonly chunks: TailChunk[] = [];
   private readonly cursor = new RecordCursor();
@@ -58,15 +59,20 @@ export class Lane {
     this.settle();
   }
 
+  /** @throws TidelineError as `timeOfRecord` does */
   receive(chunk: TailChunk): void {
-    this.fetched = chunk.nextOffset;
-    this.chunks.push(chunk);
     this.timestamps.splice(0, this.met);
+    this.keys.splice(0, this.met);
     this.met = 0;
     const cursor = new RecordCursor();
     forEachBatch(chunk.batches, (at) => {
-      for (cursor.reset(chunk.batches, at); cursor.next();) this.timestamps.push(cursor.timestamp);
+      for (cursor.reset(chunk.batches, at); cursor.next();) {
+        this.timestamps.push(timeOfRecord(this.declared, cursor) ?? NO_TIME);
+        this.keys.push(keyHashAt(cursor));
+      }
     });
+    this.fetched = chunk.nextOffset;
+    this.chunks.push(chunk);
   }
 
   /** The term is stored together with the outage that it has shown, so a later run knows of both or of neither. */
@@ -115,25 +121,27 @@ export class Lane {
       next,
       term,
       time: time.watermark,
-      timeState: { ...time.state },
+      // A later run learns the keys from the records that it fetches.
+      timeState: { ...time.state, run: undefined },
       sequences: [...target.sequences],
     });
   }
 
   /** A record without a timestamp, which has 0 here, takes the time of its append. */
   private timed(given: LogRecord, nowMs: number): Taken {
-    const { time, timestamps, declared } = this;
-    const record = given.timestamp > 0 ? given : { ...given, timestamp: (timestamps[this.met] = nowMs) };
-    const sendTime = time.meetEvent(timestamps, this.met++, {
-      appendedBy: nowMs,
-      keepsOrder: declared?.kind !== 'events',
-    });
+    const { time, timestamps, keys, declared } = this;
+    const at = this.met++;
+    const record = given.timestamp > 0 ? given : { ...given, timestamp: nowMs };
+    const hasAt = declared?.at !== undefined;
+    if (!hasAt) timestamps[at] = record.timestamp;
+    const circumstances = { appendedBy: nowMs, keepsOrder: declared?.kind !== 'events', keys };
+    const sendTime = timestamps[at] === NO_TIME ? time.watermark : time.meetEvent(timestamps, at, circumstances);
     const { present, latest } = time.state;
-    const isWrong = given.timestamp > AHEAD_MS_MAX + (this.met < timestamps.length ? present : nowMs);
+    const isWrong = given.timestamp > AHEAD_MS_MAX + (this.met < timestamps.length && !hasAt ? present : nowMs);
     this.headTime = isWrong ? 0 : given.timestamp;
     const isEstimable =
       sendTime === time.watermark && sendTime === latest && sendTime >= Math.min(record.timestamp, nowMs);
-    return { lane: this, record, sendTime, isEstimable: isEstimable && declared?.delayMs === undefined };
+    return { lane: this, record, sendTime, isEstimable: isEstimable && !hasAt && declared?.delayMs === undefined };
   }
 
   private pass(offset: number): void {

@@ -152,7 +152,11 @@ export class TopicRun {
           next: (chunk) => {
             const gap = parts.declared.byName.get(topic.name)?.kind === 'events' ? gapIn(lane, chunk) : null;
             if (gap !== null) return this.stop(gap);
-            lane.receive(chunk);
+            try {
+              lane.receive(chunk);
+            } catch (thrown) {
+              return this.stop(toTidelineError(thrown));
+            }
             this.wake();
           },
           error: (error: unknown) => this.stop(endOfTail(lane, toTidelineError(error))),
@@ -164,8 +168,9 @@ export class TopicRun {
   private async pass({ isUrgent }: Pass): Promise<void> {
     const { lanes, state } = this;
     const { clock, scheduler } = this.parts;
-    if (this.parts.declared.byName.get(this.topic.name)?.delayMs !== lanes[0].declared?.delayMs)
-      throw new TidelineError('not-ready', "the topic's delayMs has changed");
+    const declared = this.parts.declared.byName.get(this.topic.name);
+    if (declared?.delayMs !== lanes[0].declared?.delayMs || declared?.at !== lanes[0].declared?.at)
+      throw new TidelineError('not-ready', "the topic's delayMs or at has changed");
     const due = await this.ask();
     const isBehind = ({ partition, next, end }: Lane): boolean =>
       next <= Math.min(end!.stable, due.ends[partition]?.stable ?? 0);
