@@ -69,6 +69,7 @@ export type { Lookups, WantedRows } from './streams/stream-chain.js';
 export { clockNoteOf } from './streams/clock-note.js';
 export * from './streams/partition-time.js';
 export * from './streams/quiet-partitions.js';
+export { timeWarningsOf } from './streams/time-warnings.js';
 export { NO_TIME, timeOfRecord } from './streams/record-times.js';
 export type { StreamClock } from './streams/stream-clock.js';
 export type { StreamGraph } from './streams/stream-graph.js';

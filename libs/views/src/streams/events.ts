@@ -104,7 +104,8 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
 
   /**
    * Keeps one state for each key. The result has the values that the handlers emit, under that key. Name both types, as `fold<State,
-   * Emitted>`, unless it emits the type that it reads. An event or timer emits at most 10,000 records, with 8 MiB together.
+   * Emitted>`, unless it emits the type that it reads. An event or timer emits at most 10,000 records, with 8 MiB together. Unless the
+   * topic has `delayMs`, the handlers get the events in the order of their arrival, and not in that of their times.
    */
   fold<State, Out = Value>(options: StreamFoldOptions<Value, State, Out>): Events<Out> {
     noteUnknownOptions('fold', this.fold, options, FOLD_OPTIONS);
@@ -116,13 +117,17 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
 
   /**
    * Passes the first event of each key, or of each id within a key, and drops the others for `ms` of the stream's time. A key has room for
-   * about 120,000 UUIDs. For more, rekey the events by their id.
+   * about 120,000 UUIDs. For more, rekey the events by their id. Unless the topic has `delayMs`, the first event is the first to arrive.
    */
   deduplicate(ms: number, id?: (value: Value, event: ViewEvent) => string | number): Events<Value> {
     return folded(this.step, deduplicating(ms, id as RowFunction | undefined));
   }
 
-  /** One event for each run of a key's events that are less than `gapMs` apart, once that run has ended. A late event within a run that was sent in the last hour is dropped. */
+  /**
+   * One event for each run of a key's events that are less than `gapMs` apart, once that run has ended. Two events that are exactly `gapMs`
+   * apart are in different runs. Kafka Streams joins those, so add a millisecond for its results. A late event within a run that was sent in
+   * the last hour is dropped.
+   */
   sessions<Columns extends Aggregates<Value, ViewEvent>>(
     gapMs: number,
     columns: Columns,
