@@ -2,7 +2,7 @@ import { Logger, Module, type DynamicModule } from '@nestjs/common';
 import { GatewayServices, KafkaOutlets } from '#apps/gateway';
 import { COMMAND_LOG } from '#apps/raft-log';
 import type { LogPorts } from '#command-log';
-import { BrokerSink, SchemaRegistry, latestAvroEncoder, type TopicSinks, type ValueEncoder } from '#kafka-log';
+import { AvroSubjects, BrokerSink, SchemaRegistry, type TopicSinks } from '#kafka-log';
 import { TidelineError } from '#kernel';
 import { reportOutletMetrics, type Platform } from '#platform';
 import { kafkaAccessOf } from './kafka-access.js';
@@ -12,14 +12,14 @@ const brokerSinksOf = ({ options, machine }: Platform): TopicSinks => {
   return (names) => new BrokerSink(names, access, machine.scheduler);
 };
 
-/** Returns, for each topic of `--kafka-avro`, the function that fetches its encoder. @throws TidelineError `bad-option` */
-const encodersOf = ({ options }: Platform): Map<string, () => Promise<ValueEncoder>> => {
+/** Returns the subjects of each topic of `--kafka-avro`. @throws TidelineError `bad-option` */
+const subjectsOf = ({ options }: Platform): Map<string, AvroSubjects> => {
   if (options.kafkaAvro.length === 0) return new Map();
   const { registry: access } = kafkaAccessOf(options);
   if (access === null)
     throw new TidelineError('bad-option', '--kafka-avro needs schema.registry.url in the file of --kafka-config');
   const registry = new SchemaRegistry(access);
-  return new Map(options.kafkaAvro.map((topic) => [topic, () => latestAvroEncoder(registry, topic)]));
+  return new Map(options.kafkaAvro.map((topic) => [topic, new AvroSubjects(registry, topic)]));
 };
 
 const warn = (line: string): void => new Logger('Outlet').warn(line);
@@ -31,12 +31,12 @@ export class KafkaOutletsModule {
   static forRoot(platform: Platform, imports: DynamicModule[], sinks = brokerSinksOf(platform)): DynamicModule {
     const names = [...new Set(platform.options.kafkaPublish)];
     const skipping = platform.options.kafkaSkipRefused;
-    const encoders = encodersOf(platform);
+    const subjects = subjectsOf(platform);
     const useFactory = ({ log, cluster, beats }: LogPorts, services: GatewayServices): KafkaOutlets => {
       const outlets = new KafkaOutlets({
         names,
         skipping,
-        encoders,
+        subjects,
         services,
         log,
         cluster: cluster!,

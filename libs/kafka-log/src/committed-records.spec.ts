@@ -5,11 +5,12 @@ import { asOffset, systemClock } from '#kernel';
 import { batchIsControl, batchLastOffset, batchLength, checkBatch, decodeRecords, forEachBatch } from '#wire';
 import { CommittedRecords } from './committed-records.js';
 import { Documents } from './schemas/documents.js';
+import { SchemaRegistry, type SchemaWithImports } from './schemas/schema-registry.js';
 import { TopicFindings } from './topic-findings.js';
 
-const newCommittedRecords = (): CommittedRecords => {
+const newCommittedRecords = (registry: SchemaRegistry | null = null): CommittedRecords => {
   const findings = new TopicFindings('rows', { findingsChanged: () => undefined, report: () => undefined });
-  const documents = new Documents({ topic: 'rows', registry: null, clock: systemClock, findings });
+  const documents = new Documents({ topic: 'rows', registry, clock: systemClock, findings });
   return new CommittedRecords(systemClock, { leaders: [1], findings, documents, settings: { retentionMs: null } }, 0);
 };
 
@@ -41,6 +42,20 @@ const take = async (records: Buffer, abortedTransactions: { producerId: number; 
   });
   return { values, last, nextOffset };
 };
+
+test('a decoded value has a header that names the branch of a union which its JSON hides', async () => {
+  class OneSchema extends SchemaRegistry {
+    override async find(): Promise<SchemaWithImports> {
+      return { schema: { schema: '["string","bytes"]' }, imports: [], missing: [] };
+    }
+  }
+  const committed = newCommittedRecords(new OneSchema({ urls: [], login: null, tls: {} }));
+  const records = batch(0, '\0\0\0\0\x01\x02\x04ab');
+  const { batches } = await committed.take({ records, abortedTransactions: [] }, asOffset(1));
+  const [{ value, headers }] = decodeRecords(batches, 0);
+  const header = headers.find(({ name }) => name === 'tideline-avro-branches');
+  expect([String(value), String(header?.value)]).toEqual(['"YWI="', expect.stringMatching(/^{"":"bytes \w+"}$/)]);
+});
 
 test('records of aborted transactions are dropped, those of the same producer before and after are not', async () => {
   const log = Buffer.concat([

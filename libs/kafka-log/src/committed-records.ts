@@ -26,6 +26,7 @@ import {
   type RecordHeader,
   type RecordInput,
 } from '#wire';
+import { BRANCHES_HEADER } from './schemas/avro-branches.js';
 import { SCHEMA_HEADERS, staysUnchanged, type ReadRecord } from './schemas/documents.js';
 import { UNTIMED } from './topic-findings.js';
 import type { KafkaTopic } from './topics.js';
@@ -261,15 +262,17 @@ const NOT_COPIED: readonly string[] = [TYPE_HEADER, USER_HEADER, UNCHANGED_HEADE
 const NOT_COPIED_TO_DOCUMENTS: readonly string[] = [
   ...NOT_COPIED,
   CONTENT_TYPE_HEADER,
+  BRANCHES_HEADER,
   ...Object.values(SCHEMA_HEADERS),
 ];
 
 const recordOf = ({ headers, timestamp }: KafkaRecord, read: ReadRecord): RecordInput => {
-  const { key, value, isDocument, isTruncation, unchanged } = read;
+  const { key, value, isDocument, isTruncation, unchanged, branches } = read;
   const type = headers.find(({ name }) => name === TYPE_HEADER)?.value?.toString();
   const dropped = isDocument ? NOT_COPIED_TO_DOCUMENTS : NOT_COPIED;
   const shown = storedHeaders(headers.filter(({ name }) => !dropped.includes(name)));
   if (isDocument) shown.push(JSON_HEADER);
+  if (branches !== undefined) shown.push({ name: BRANCHES_HEADER, value: branches });
   if (unchanged !== undefined) shown.push({ name: UNCHANGED_HEADER, value: Buffer.from(JSON.stringify(unchanged)) });
   return {
     key,

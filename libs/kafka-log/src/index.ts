@@ -4,5 +4,5 @@ export { KafkaCommandLog } from './kafka-command-log.js';
 export { BrokerSink } from './broker-sink.js';
 export type * from './topic-sink.js';
 export { SchemaRegistry } from './schemas/schema-registry.js';
-export { latestAvroEncoder, type ValueEncoder } from './schemas/value-encoders.js';
+export { AvroSubjects, type RecordEncoder } from './schemas/avro-subjects.js';
 export { KafkaTopicSource } from './kafka-topic-source.js';

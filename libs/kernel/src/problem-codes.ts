@@ -38,6 +38,7 @@ export const PROBLEM_KINDS = {
   'node-away': 'problem',
   'other-cluster': 'problem',
   'outlet-other-writer': 'problem',
+  'outlet-plain-keys': 'warning',
   'outlet-retention': 'problem',
   'outlet-skipped': 'warning',
   'outlet-stopped': 'problem',

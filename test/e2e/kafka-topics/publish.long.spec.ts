@@ -3,6 +3,7 @@ import { BrokerSink, type BrokerAddress } from '#kafka-log';
 import { systemScheduler } from '#kernel';
 import { MemoryKafka } from '../../../libs/kafka-log/src/testing/index.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
+import { publishingAvroKeysTests } from './publishing-avro-keys.js';
 import { publishingAvroTest } from './publishing-avro.js';
 import { publishingTest, topicSinkConformance } from './publishing.js';
 
@@ -20,4 +21,5 @@ describe("another cluster's Kafka port", () => {
   );
   publishingTest(address);
   publishingAvroTest(address);
+  publishingAvroKeysTests(address);
 });

@@ -13,6 +13,7 @@ import { SHORT_LIVED_JAVA } from '../../support/short-life-flags.js';
 import { startRealCluster, type RealCluster } from '../../support/real-cluster.js';
 import { LivedTopic } from './lived-topic.js';
 import { openTransactionsTest } from './open-transactions.js';
+import { publishingAvroKeysTests } from './publishing-avro-keys.js';
 import { publishingAvroTest } from './publishing-avro.js';
 import { publishingTest, topicSinkConformance } from './publishing.js';
 import { topicLifeOf, type TopicLife } from './topic-life.js';
@@ -55,6 +56,7 @@ if (hasKafkaBroker) {
     );
     publishingTest(() => address);
     publishingAvroTest(() => address);
+    publishingAvroKeysTests(() => address);
 
     test.each(WRITTEN_CODECS.slice(1))(
       'it unpacks %s, names the refused records, and shows the position to other writers',

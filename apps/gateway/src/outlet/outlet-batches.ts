@@ -1,5 +1,5 @@
-import { BATCH_HEAD_BYTES, BatchWriter, type BatchProperties } from '#kafka';
-import type { ValueEncoder } from '#kafka-log';
+import { BATCH_HEAD_BYTES, BatchWriter, type BatchProperties, type KafkaRecord } from '#kafka';
+import type { RecordEncoder } from '#kafka-log';
 import { wordsOf, type Offset } from '#kernel';
 import { RecordCursor, forEachBatch } from '#wire';
 import { ShownHeaders, addShown, toKafka } from '../kafka/records.js';
@@ -14,6 +14,8 @@ export interface OutletPage {
 /** One of Kafka's record batches. */
 export interface OutletBatch {
   readonly bytes: Buffer;
+  /** Its records, if their keys are encoded, so that they belong in other partitions than ours. Otherwise the list is empty. */
+  readonly records: readonly KafkaRecord[];
   /** Our offsets of its records. */
   readonly offsets: readonly number[];
   /** The number of its records with a timestamp before `expiringBefore`. */
@@ -25,8 +27,8 @@ export interface BatchRules {
   readonly bytesMax: number;
   readonly isAppendTime: boolean;
   readonly expiringBefore: number;
-  /** Without it, values keep their bytes. */
-  readonly encode: ValueEncoder | undefined;
+  /** Without it, records keep their bytes. */
+  readonly encoder: RecordEncoder | undefined;
   stamp(count: number): BatchProperties;
 }
 
@@ -36,7 +38,9 @@ interface RecordChoice {
   readonly below: number;
   readonly except: { has(offset: number): boolean };
   readonly recordsMax: number;
-  /** Is called for a value that cannot be encoded. Returns whether the batch goes on without it. */
+  /** A record at one of these offsets gets a batch of its own. */
+  readonly alone: ReadonlySet<number>;
+  /** Is called for a record that cannot be encoded. Returns whether the batch goes on without it. */
   passesMisfit(offset: number, reason: string): boolean;
 }
 
@@ -46,8 +50,8 @@ export const outletBatch = (
   choice: RecordChoice,
   rules: BatchRules,
 ): OutletBatch | null => {
-  const { below, except, recordsMax } = choice;
-  const { bytesMax, isAppendTime, expiringBefore, encode } = rules;
+  const { below, except, recordsMax, alone } = choice;
+  const { bytesMax, isAppendTime, expiringBefore, encoder } = rules;
   const size = Math.min(
     bytesMax,
     pages.reduce((sum, { batches }) => sum + batches.length, BATCH_HEAD_BYTES),
@@ -55,6 +59,7 @@ export const outletBatch = (
   const writer = new BatchWriter(size + (size >> 2), { isProducer: true });
   const [cursor, headers] = [new RecordCursor({ passesBadTimestamps: true }), new ShownHeaders()];
   const offsets: number[] = [];
+  const records: KafkaRecord[] = [];
   let [expiring, isFull] = [0, false];
   for (const page of pages) {
     const [bytes, from] = [page.batches, page.from > choice.from ? page.from : choice.from];
@@ -66,24 +71,28 @@ export const outletBatch = (
         isFull = offset >= below || writer.count >= recordsMax;
         if (isFull) return;
         if (offset < from || except.has(offset)) continue;
+        isFull = alone.size > 0 && offsets.length > 0 && (alone.has(offset) || alone.has(offsets[0]));
+        if (isFull) return;
         if (isAppendTime) cursor.timestamp = cursor.logTime;
         const { batchBytes, largestTimestamp } = writer;
-        if (encode === undefined) addShown(writer, source, cursor, headers);
-        else {
-          const record = toKafka(cursor.toRecord());
-          const value = record.value && encode(record.value);
-          isFull = typeof value === 'string' && !choice.passesMisfit(offset, value);
+        const record = encoder?.encode(toKafka(cursor.toRecord()));
+        if (typeof record === 'string') {
+          isFull = !choice.passesMisfit(offset, record);
           if (isFull) return;
-          if (typeof value === 'string') continue;
-          writer.add({ ...record, value });
+          continue;
         }
+        if (record === undefined) addShown(writer, source, cursor, headers);
+        else writer.add(record);
         isFull = writer.count > 1 && writer.batchBytes > bytesMax;
         if (isFull) return writer.dropLast(batchBytes, largestTimestamp);
         offsets.push(offset);
+        if (record !== undefined && encoder!.keyVersion !== null) records.push(record);
         if (cursor.timestamp < expiringBefore) expiring++;
       }
     });
     if (isFull) break;
   }
-  return offsets.length === 0 ? null : { bytes: writer.finish(rules.stamp(offsets.length)), offsets, expiring };
+  return offsets.length === 0
+    ? null
+    : { bytes: writer.finish(rules.stamp(offsets.length)), records, offsets, expiring };
 };

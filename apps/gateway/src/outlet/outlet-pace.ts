@@ -14,6 +14,7 @@ export class OutletPace {
   writeBytesMax: number = WRITE_BYTES.first;
   /** The most records of a batch, for the partitions that search a refused record. */
   readonly recordsMax = new Map<number, number>();
+  private readonly suspects = new Map<number, Set<number>>();
   private throttledUntilMs = -Infinity;
 
   constructor(private readonly clock: Clock) {}
@@ -25,6 +26,18 @@ export class OutletPace {
 
   get isThrottled(): boolean {
     return this.clock.monotonicMs() < this.throttledUntilMs + REPORTED_MS;
+  }
+
+  /** Returns the offsets of a partition's records that Kafka may refuse, and that are therefore written alone (placed-records.ts). */
+  suspectsIn(partition: number): Set<number> {
+    if (!this.suspects.has(partition)) this.suspects.set(partition, new Set());
+    return this.suspects.get(partition)!;
+  }
+
+  /** Forgets the suspects before a committed position. */
+  notePosition(partition: number, next: number): void {
+    const suspects = this.suspectsIn(partition);
+    for (const offset of suspects) if (offset < next) suspects.delete(offset);
   }
 
   noteWrite({ bytes, throttleMs }: { readonly bytes: number; readonly throttleMs: number }): void {

@@ -19,6 +19,8 @@ export interface OutletReports extends Losses {
   readonly skippedAccepted: number;
   /** The signs that Kafka's topic has another writer. Accepted ones are kept, so that they are not reported again. */
   readonly writers: readonly { readonly sign: string; readonly isAccepted?: true }[];
+  /** Present while keys keep their bytes although the registry has their subject. Since `LEVEL_OF.avroKeys`. */
+  readonly plainKeys?: 'reported' | 'accepted' | undefined;
   /**
    * The losses of a transaction are stored before its commit, so that a sender that dies hides none. They count once the partitions'
    * positions have reached `counts`, which proves the commit.
@@ -79,6 +81,7 @@ export const asAccepted = (reports: OutletReports): OutletReports => ({
   expiring: 0,
   skippedAccepted: reports.skipped,
   writers: reports.writers.map(({ sign }) => ({ sign, isAccepted: true })),
+  ...(reports.plainKeys && { plainKeys: 'accepted' }),
 });
 
 export interface OpenReport {
@@ -110,6 +113,13 @@ export const openReports = (topic: string, reports: OutletReports = NO_REPORTS):
       code: 'outlet-other-writer',
       finding: `${signs.join(', and ')}, so consumers may get records twice`,
       advice: 'Let only one cluster have the topic in --kafka-publish',
+    });
+  if (reports.plainKeys === 'reported')
+    open.push({
+      code: 'outlet-plain-keys',
+      finding: `its keys are not encoded by the subject ${topic}-key, because Kafka's topic has earlier records with plain keys`,
+      advice:
+        "Ending this report makes the outlet encode the later keys. Those have other partitions, and neither replace nor delete the earlier records. To encode all keys instead, create Kafka's topic anew",
     });
   return open;
 };

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CommandLog, Target } from '#command-log';
-import type { SinkTopic, SinkWriter, TopicSink, ValueEncoder } from '#kafka-log';
+import type { AvroSubjects, BatchAnswer, RecordEncoder, SinkTopic, SinkWriter, TopicSink } from '#kafka-log';
 import { LEVEL_OF, TidelineError, asOffset, isTidelineError, pause, waitAtMost, logTimeNow } from '#kernel';
 import type { OutletServices } from './outlet-services.js';
 import { isRefusal, type OutletGap, type OutletPosition, type OutletState, type StoredState } from './outlet-states.js';
@@ -10,6 +10,7 @@ import type { OutletPace } from './outlet-pace.js';
 import { NO_REPORTS, openReports, settled, withPending, withWriters } from './outlet-reports.js';
 import { PartitionBacklog } from './partition-backlog.js';
 import { PartitionProgress } from './partition-progress.js';
+import { batchOfPlaced, placedRecords, suspectsOf } from './placed-records.js';
 import { clustersOf, firstPosition, gapsOfOwner, isAhead, resumption, sinkPositionOf } from './resumption.js';
 import { checkTarget, expiringBefore, targetConfigsOf, type PublishedTopic } from './target-topic.js';
 
@@ -20,6 +21,8 @@ const UPKEEP_EVERY_MS = 5_000;
 const RUN_MS_MAX = 3_600_000;
 /** A transaction begins no write after this time, so that it commits long before Kafka lets it expire. */
 const WRITING_MS_MAX = 5_000;
+/** While records flow, the registry is asked this often for a newer schema, which may have a rule that stops the outlet. */
+const SCHEMAS_EVERY_MS = 60_000;
 const BATCH_BYTES = { min: 1024, max: 1_000_000 };
 const REASONS_SHOWN_MAX = 3;
 
@@ -33,8 +36,8 @@ export interface RunOwner {
   readonly pace: OutletPace;
   /** Whether `--kafka-skip-refused` names the topic. */
   readonly skipsRefused: boolean;
-  /** Fetches the encoder of the topic's latest schema, if `--kafka-avro` names the topic. */
-  readonly latestEncoder: (() => Promise<ValueEncoder>) | undefined;
+  /** Present if `--kafka-avro` names the topic. */
+  readonly subjects: AvroSubjects | undefined;
   /** When a run has last looked for other clusters that publish to Kafka's topic. */
   searchedAtMs: number;
   /** Called after a commit of records, and when none is waiting. */
@@ -58,7 +61,8 @@ export class OutletRun {
   private isClosed = false;
   private progress: readonly PartitionProgress[] = [];
   private described!: { readonly target: SinkTopic; readonly atMs: number };
-  private encode: ValueEncoder | undefined;
+  private encoder: RecordEncoder | undefined;
+  private schemasAskedAtMs = -Infinity;
   private wake: () => void = () => undefined;
 
   constructor(
@@ -70,8 +74,9 @@ export class OutletRun {
   async run(): Promise<void> {
     const { owner, topic } = this;
     const { scheduler } = owner.services.time;
-    this.encode = await owner.latestEncoder?.();
+    this.encoder = await owner.subjects?.encoder(null);
     const writer = await this.claim();
+    await this.chooseKeys();
     if (this.isClosed) return;
     this.backlogs = this.positions.map(
       (start, partition) => new PartitionBacklog(owner.services, { topic, partition }, start, () => this.wake()),
@@ -84,7 +89,7 @@ export class OutletRun {
       // The quota is waited for between transactions, where nothing can expire.
       if (owner.pace.waitMs > 0) await pause(scheduler, Math.min(owner.pace.waitMs, UPKEEP_EVERY_MS));
       else if (this.backlogs.some(({ pages }) => pages.length > 0)) {
-        await this.send(writer);
+        if ((await this.areSchemasOutdated()) || (await this.send(writer)) === 'abandoned') return;
         const gaps = this.progress.flatMap(({ gap }) => gap ?? []);
         if (gaps.length > 0) return this.pass(gaps);
         // The next transaction may stop at the doubted value again, and the problem must not vanish in between.
@@ -122,6 +127,42 @@ export class OutletRun {
 
   private get doubtsSchema(): boolean {
     return this.progress.some((each) => each.doubtsSchema);
+  }
+
+  private get encodesKeys(): boolean {
+    return this.encoder !== undefined && this.encoder.keyVersion !== null;
+  }
+
+  private get hasPublished(): boolean {
+    return this.positions.some(({ count }) => count > 0);
+  }
+
+  /**
+   * Decides whether keys are encoded. A key must keep its form for as long as Kafka's topic has records, or its later records would be in
+   * another partition, and its tombstone would delete nothing. So only an operator changes the form after the first record.
+   */
+  private async chooseKeys(): Promise<void> {
+    const { subjects, services } = this.owner;
+    const { reports } = this.state;
+    const hasSubject = this.encoder?.hasKeySubject === true;
+    const begins = hasSubject && (!this.hasPublished || reports?.plainKeys === 'accepted');
+    if (begins) services.level.assert(LEVEL_OF.avroKeys, 'keys in Avro');
+    const stored = this.hasPublished ? this.state.keyVersion : undefined;
+    const wanted = begins ? 'latest' : stored;
+    if (wanted !== undefined) this.encoder = await subjects?.encoder(wanted);
+    const keyVersion = this.encoder?.keyVersion ?? stored;
+    const isReported = hasSubject && keyVersion === undefined && services.level.has(LEVEL_OF.avroKeys);
+    const plainKeys = isReported ? 'reported' : undefined;
+    if (keyVersion !== this.state.keyVersion || plainKeys !== reports?.plainKeys)
+      await this.save({ keyVersion, reports: { ...(reports ?? NO_REPORTS), plainKeys } });
+  }
+
+  /** The first record settles the form of the keys, so the registry is also asked before that one. If it is down, the known schemas serve. */
+  private async areSchemasOutdated(): Promise<boolean> {
+    const isDue = !this.hasPublished || this.nowMs >= this.schemasAskedAtMs + SCHEMAS_EVERY_MS;
+    if (this.encoder === undefined || !isDue) return false;
+    this.schemasAskedAtMs = this.nowMs;
+    return this.encoder.isOutdated().catch(() => false);
   }
 
   /** An operator accepts a report by changing the stored state, which an idle run would not notice. */
@@ -237,7 +278,7 @@ export class OutletRun {
     const reasons = open.slice(0, REASONS_SHOWN_MAX).map(({ reason }) => reason);
     if (open.length > reasons.length) reasons.push(`${open.length - reasons.length} more`);
     const skipping = this.keepsReports
-      ? `Change Kafka's topic${this.encode ? ' or its schema' : ''}, or have such records always skipped with --kafka-skip-refused. To skip all that the topic has by now`
+      ? `Change Kafka's topic${this.encoder ? ' or its schema' : ''}, or have such records always skipped with --kafka-skip-refused. To skip all that the topic has by now`
       : "Change Kafka's topic. Until all nodes run 0.6.0 or later, each such record is skipped by hand";
     const way = `${open.some(isRefusal) ? skipping : 'To go on'}: tideline outlet accept-gap ${this.topic.name}`;
     throw new TidelineError('bad-request', `${reasons.join('; and ')}. ${way}`);
@@ -265,8 +306,8 @@ export class OutletRun {
     throw new TidelineError('not-ready', 'a replica lacks unpublished records');
   }
 
-  /** Sends one transaction. It ends early if Kafka throttles a write. */
-  private async send(writer: SinkWriter): Promise<void> {
+  /** Sends one transaction. It ends early if Kafka throttles a write. The claim of the next run aborts an abandoned one. */
+  private async send(writer: SinkWriter): Promise<'committed' | 'abandoned'> {
     const { pace, skipsRefused } = this.owner;
     if (this.nowMs >= this.described.atMs + UPKEEP_EVERY_MS) await this.checkSameTarget();
     const members = this.progress.filter(({ partition }) => this.backlogs[partition].pages.length > 0);
@@ -281,34 +322,43 @@ export class OutletRun {
       });
     }
     // This follows `begin`, so the registry is asked after each record of the transaction was appended.
-    if (doubtsSchema) this.encode = await this.owner.latestEncoder!();
+    if (doubtsSchema) this.encoder = await this.owner.subjects!.encoder(this.encoder!.keyVersion);
     const [{ writesMax }, endMs] = [pace, this.nowMs + WRITING_MS_MAX];
     let batches = this.nextBatches(writer, members);
     for (let writes = 1; batches.size > 0 && writes <= writesMax && pace.waitMs === 0 && this.nowMs < endMs; writes++) {
       // This lower limit stays if the transaction fails.
       pace.writesMax = Math.ceil(writes / 2);
-      await this.write(writer, batches);
+      if (!this.encodesKeys) await this.writeInPlace(writer, batches);
+      else if (!(await this.writePlaced(writer, batches))) return 'abandoned';
       batches = this.nextBatches(writer, [...batches.keys()]);
     }
     if (isFirst) await this.checkSameTarget();
     await this.storeLosses(members);
+    // With encoded keys, a partition without records of its own may have a new end in Kafka.
+    const moved = this.progress.filter(
+      (each) => members.includes(each) || each.position !== this.positions[each.partition],
+    );
     await writer.commit(
-      new Map(members.map(({ partition, position }) => [partition, sinkPositionOf(this.state, position)])),
+      new Map(moved.map(({ partition, position }) => [partition, sinkPositionOf(this.state, position)])),
     );
     pace.writesMax = 2 * writesMax;
-    for (const { partition, position } of members) {
+    for (const { partition, position } of moved) {
       this.positions[partition] = position;
       this.backlogs[partition].dropBefore(position.next);
+      pace.notePosition(partition, position.next);
     }
+    return 'committed';
   }
 
   private nextBatches(writer: SinkWriter, members: readonly PartitionProgress[]): Map<PartitionProgress, OutletBatch> {
     const [{ services, pace }, { target }] = [this.owner, this.described];
-    const share = Math.max(BATCH_BYTES.min, Math.floor(pace.writeBytesMax / members.length));
+    // The records of all members may meet in one batch if their keys are encoded.
+    const totalBytesMax = Math.min(pace.writeBytesMax, this.encodesKeys ? target.batchBytesMax / 2 : Infinity);
+    const share = Math.max(BATCH_BYTES.min, Math.floor(totalBytesMax / members.length));
     const rules = {
       bytesMax: Math.min(target.batchBytesMax, BATCH_BYTES.max, share),
       isAppendTime: usesAppendTime(services.topics.known(this.topic.name) ?? this.topic),
-      encode: this.encode,
+      encoder: this.encoder,
       expiringBefore: expiringBefore(target, logTimeNow(services.time.clock)),
     };
     const batches = new Map<PartitionProgress, OutletBatch>();
@@ -319,23 +369,68 @@ export class OutletRun {
     return batches;
   }
 
-  private async write(writer: SinkWriter, batches: ReadonlyMap<PartitionProgress, OutletBatch>): Promise<void> {
-    const request = new Map(Array.from(batches, ([{ partition }, { bytes }]) => [partition, bytes]));
-    const { answers, throttleMs } = await writer.write(request);
-    this.owner.pace.noteWrite({
-      bytes: [...request.values()].reduce((sum, { length }) => sum + length, 0),
-      throttleMs,
-    });
+  /** Writes each batch to Kafka's partition of the same number. */
+  private async writeInPlace(writer: SinkWriter, batches: ReadonlyMap<PartitionProgress, OutletBatch>): Promise<void> {
+    const answers = await this.write(
+      writer,
+      Array.from(batches, ([{ partition }, { bytes, offsets }]) => ({ partition, bytes, count: offsets.length })),
+    );
     for (const [member, batch] of batches) {
-      const { partition, position } = member;
+      const answer = answers.get(member.partition)!;
+      member.noteAnswer(batch, 'offset' in answer ? null : answer);
+    }
+  }
+
+  /** Writes each record to the partition of its encoded key. Resolves with false if the transaction must be abandoned. */
+  private async writePlaced(
+    writer: SinkWriter,
+    batches: ReadonlyMap<PartitionProgress, OutletBatch>,
+  ): Promise<boolean> {
+    const { pace } = this.owner;
+    const suspect = [...batches].find(([{ partition }, { offsets }]) => pace.suspectsIn(partition).has(offsets[0]));
+    const chosen = suspect === undefined ? [...batches] : [suspect];
+    const placed = [...placedRecords(chosen, this.described.target.partitions)];
+    const answers = await this.write(
+      writer,
+      placed.map(([partition, own]) => ({
+        partition,
+        bytes: batchOfPlaced(own, partition, writer),
+        count: own.length,
+      })),
+    );
+    const refusal = [...answers.values()].find((answer) => 'refusal' in answer) ?? null;
+    if (refusal !== null && (placed.length > 1 || placed[0][1].length > 1)) {
+      for (const [partition, own] of placed)
+        for (const { source, record } of suspectsOf(own, answers.get(partition)!))
+          pace.suspectsIn(source).add(record.offset);
+      return false;
+    }
+    for (const [member, batch] of chosen) member.noteAnswer(batch, refusal);
+    return true;
+  }
+
+  /** Sends batches to Kafka's partitions, and checks by the answers that those still have their earlier records. */
+  private async write(
+    writer: SinkWriter,
+    batches: readonly { readonly partition: number; readonly bytes: Buffer; readonly count: number }[],
+  ): Promise<ReadonlyMap<number, BatchAnswer>> {
+    const { answers, throttleMs } = await writer.write(
+      new Map(batches.map(({ partition, bytes }) => [partition, bytes])),
+    );
+    this.owner.pace.noteWrite({ bytes: batches.reduce((sum, { bytes }) => sum + bytes.length, 0), throttleMs });
+    for (const { partition, count } of batches) {
       const answer = answers.get(partition)!;
-      if ('offset' in answer && answer.offset < position.end) {
+      // No position has the end of a partition that only Kafka has.
+      const progress = this.progress.at(partition);
+      if (progress === undefined || !('offset' in answer)) continue;
+      if (answer.offset < progress.position.end) {
         await this.checkSameTarget();
         const reason = `Kafka has lost published records of partition ${partition}, which are not sent again`;
         await this.pass([{ reason, isLasting: true, remedy: { partition, end: 0 } }]);
       }
-      member.noteAnswer(batch, answer);
+      progress.noteEnd(answer.offset + count);
     }
+    return answers;
   }
 
   private async storeLosses(members: readonly PartitionProgress[]): Promise<void> {

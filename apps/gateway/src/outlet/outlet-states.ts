@@ -53,6 +53,8 @@ export interface OutletState {
   readonly skipsBelow?: readonly Offset[];
   /** Since `LEVEL_OF.outletReports`. */
   readonly reports?: OutletReports;
+  /** The first version of the subject `TOPIC-key` by which keys are encoded. Absent: keys keep their bytes. Since `LEVEL_OF.avroKeys`. */
+  readonly keyVersion?: number | undefined;
 }
 
 /** Whether the gap is a record that Kafka refuses. */

@@ -1,5 +1,5 @@
 import type { SkippedRecord } from '#api';
-import type { BatchAnswer } from '#kafka-log';
+import type { BatchRefusal } from '#kafka-log';
 import { asOffset } from '#kernel';
 import { outletBatch, type BatchRules, type OutletBatch, type OutletPage } from './outlet-batches.js';
 import type { OutletPace } from './outlet-pace.js';
@@ -15,7 +15,7 @@ interface TransactionRules {
 /**
  * Chooses the batches of one partition during a run, and follows Kafka's answers to them. Only Kafka decides that a record is refused:
  * it names the record, or the batch is halved until the record is alone. The other records are then sent again without it.
- * With `--kafka-avro`, a value that does not fit the registry's latest schema counts as refused too.
+ * With `--kafka-avro`, a record that fits none of the registry's schemas counts as refused too.
  */
 export class PartitionProgress {
   /** The refused record that the partition has reached and may not skip. */
@@ -57,7 +57,14 @@ export class PartitionProgress {
       below = offset;
       return false;
     };
-    const choice = { from: this.position.next, below, except: refused, recordsMax, passesMisfit };
+    const choice = {
+      from: this.position.next,
+      below,
+      except: refused,
+      recordsMax,
+      alone: this.pace.suspectsIn(partition),
+      passesMisfit,
+    };
     const batch = outletBatch(this.pages, choice, rules);
     this.skipBefore(batch?.offsets[0] ?? below);
     if (batch === null && refused.has(below)) {
@@ -69,17 +76,23 @@ export class PartitionProgress {
     return batch;
   }
 
-  noteAnswer({ offsets, expiring }: OutletBatch, answer: BatchAnswer): void {
+  /** Notes Kafka's offset after the last record that its partition of this number has taken. */
+  noteEnd(end: number): void {
+    this.position = { ...this.position, end };
+  }
+
+  /** `refusal` is null if Kafka has taken the batch. */
+  noteAnswer({ offsets, expiring }: OutletBatch, refusal: BatchRefusal | null): void {
     const [{ partition, refused }, { recordsMax }, { length }] = [this, this.pace, offsets];
     recordsMax.set(partition, 2 * (recordsMax.get(partition) ?? Infinity));
-    if ('offset' in answer) {
+    if (refusal === null) {
       const next = asOffset(offsets[length - 1] + 1);
       this.skipBefore(next);
-      this.position = { ...this.position, next, count: this.position.count + length, end: answer.offset + length };
+      this.position = { ...this.position, next, count: this.position.count + length };
       this.expiring += expiring;
-    } else if (length === 1) refused.set(offsets[0], answer.refusal);
+    } else if (length === 1) refused.set(offsets[0], refusal.refusal);
     else {
-      const culprits = [...answer.culprits].filter(([index]) => index in offsets);
+      const culprits = [...refusal.culprits].filter(([index]) => index in offsets);
       for (const [index, reason] of culprits) refused.set(offsets[index], reason);
       if (culprits.length === 0) recordsMax.set(partition, Math.ceil(length / 2));
     }

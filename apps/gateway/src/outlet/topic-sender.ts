@@ -1,5 +1,5 @@
 import { originOf, type ClusterAdmin, type CommandLog, type LogTopic } from '#command-log';
-import type { TopicSink, TopicSinks, ValueEncoder } from '#kafka-log';
+import type { AvroSubjects, TopicSink, TopicSinks } from '#kafka-log';
 import {
   RestartLoop,
   logTimeNow,
@@ -32,8 +32,8 @@ export interface SenderParts {
   readonly sinks: TopicSinks;
   /** The topics of `--kafka-skip-refused`. */
   readonly skipping: readonly string[];
-  /** For each topic of `--kafka-avro`, fetches the encoder of its latest schema. */
-  readonly encoders: ReadonlyMap<string, () => Promise<ValueEncoder>>;
+  /** The subjects of each topic of `--kafka-avro`. */
+  readonly subjects: ReadonlyMap<string, AvroSubjects>;
 }
 
 /** Begins one run of a topic's outlet after the other, and tells how they fare. */
@@ -45,7 +45,7 @@ export class TopicSender implements RunOwner {
   stored: StoredState | null = null;
   readonly pace: OutletPace;
   readonly skipsRefused: boolean;
-  readonly latestEncoder: (() => Promise<ValueEncoder>) | undefined;
+  readonly subjects: AvroSubjects | undefined;
   searchedAtMs = -Infinity;
   private readonly cluster: ClusterAdmin;
   private readonly groups: readonly GroupId[];
@@ -57,13 +57,13 @@ export class TopicSender implements RunOwner {
 
   constructor(
     readonly topic: LogTopic,
-    { services, log, cluster, sinks, skipping, encoders }: SenderParts,
+    { services, log, cluster, sinks, skipping, subjects }: SenderParts,
   ) {
     const { clusterId, topics } = cluster.describe();
     [this.services, this.log, this.cluster, this.clusterId] = [services, log, cluster, clusterId];
     this.pace = new OutletPace(services.time.clock);
     this.skipsRefused = skipping.includes(topic.name);
-    this.latestEncoder = encoders.get(topic.name);
+    this.subjects = subjects.get(topic.name);
     this.groups = topics.find(({ name }) => name === topic.name)?.partitions.map(({ group }) => group) ?? [];
     // A restored cluster has the same id there, so it finds the positions of the one that it continues.
     this.sink = sinks({ topic: topic.name, id: `tideline-${originOf(clusterId)}-${topic.name}` });

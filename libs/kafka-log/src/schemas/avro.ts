@@ -1,3 +1,4 @@
+import { markOf, type BranchNote } from './avro-branches.js';
 import { VARIABLE_SCALE_DECIMAL, decimalOfStruct, decimalText } from './decimal.js';
 
 /**
@@ -32,7 +33,13 @@ interface AvroType {
   read: Read;
   /** Present for records and maps, which JSON cannot tell apart in a union. */
   readonly objectName?: string;
+  /** Present for the types whose values are numbers or texts in JSON. */
+  readonly scalarName?: string;
+  readonly isDecimal?: boolean;
 }
+
+/** The types of numbers. Of those that fit a number, the encoder takes a `float` last, because it rounds. */
+export const NUMBER_TYPES: readonly unknown[] = ['int', 'long', 'double', 'float'];
 
 const VARINT_BYTES_MAX = 10;
 /** A varint of this many bytes has 49 bits, which a double holds exactly. */
@@ -44,7 +51,10 @@ class AvroReader {
   private position = 0;
   private itemsLeft: number;
 
-  constructor(private readonly bytes: Buffer) {
+  constructor(
+    private readonly bytes: Buffer,
+    readonly branches: BranchNote[],
+  ) {
     this.itemsLeft = bytes.length + EMPTY_ITEMS_MAX;
   }
 
@@ -79,12 +89,21 @@ class AvroReader {
     return chosen;
   }
 
-  items<T>(read: () => T): T[] {
+  /** Reads a member of a record, an array or a map, and puts its name before the paths of the branches that it has noted. */
+  member(name: string | number, { read }: AvroType): unknown {
+    const { branches } = this;
+    const before = branches.length;
+    const value = read(this);
+    for (let i = before; i < branches.length; i++) branches[i].path = `/${name}${branches[i].path}`;
+    return value;
+  }
+
+  items<T>(read: (index: number) => T): T[] {
     const items: T[] = [];
     for (let count = Number(this.long()); count !== 0; count = Number(this.long())) {
       if (count < 0) this.long();
       if ((this.itemsLeft -= Math.abs(count)) < 0) throw new Error('more items than bytes');
-      for (let left = Math.abs(count); left > 0; left--) items.push(read());
+      for (let left = Math.abs(count); left > 0; left--) items.push(read(items.length));
     }
     return items;
   }
@@ -106,7 +125,10 @@ const PRIMITIVES: Readonly<Record<string, Read>> = {
 /** Compiles schemas. Each may use the named types of those before it. */
 class AvroTypes {
   private readonly named = new Map<string, AvroType>(
-    Object.entries(PRIMITIVES).map(([name, read]) => [name, { read }]),
+    Object.entries(PRIMITIVES).map(([name, read]) => [
+      name,
+      name === 'null' || name === 'boolean' ? { read } : { read, scalarName: name },
+    ]),
   );
 
   of(schema: Schema, namespace: string): AvroType {
@@ -122,10 +144,24 @@ class AvroTypes {
   private union(schemas: readonly Schema[], namespace: string): AvroType {
     const branches = schemas.map((schema) => this.of(schema, namespace));
     const isAmbiguous = branches.filter(({ objectName }) => objectName !== undefined).length > 1;
+    const hasScalars = branches.filter(({ scalarName }) => scalarName !== undefined).length > 1;
+    const ofNumbers = branches.filter(
+      ({ scalarName, isDecimal }) => isDecimal === true || NUMBER_TYPES.includes(scalarName),
+    );
+    /** Whether the encoder takes this branch for the value without being told. */
+    const isPlain = (branch: AvroType, value: unknown): boolean =>
+      typeof value === 'string'
+        ? branch.scalarName === 'string'
+        : branch === ofNumbers[0] && (branch.scalarName !== 'float' || ofNumbers.length === 1);
     return {
       read: (from) => {
-        const { read, objectName } = from.oneOf(branches);
-        return isAmbiguous && objectName !== undefined ? { [objectName]: read(from) } : read(from);
+        const branch = from.oneOf(branches);
+        const { objectName, scalarName } = branch;
+        if (isAmbiguous && objectName !== undefined) return { [objectName]: from.member(objectName, branch) };
+        const value = branch.read(from);
+        if (hasScalars && scalarName !== undefined && !isPlain(branch, value))
+          from.branches.push({ path: '', mark: markOf(scalarName, value) });
+        return value;
       },
     };
   }
@@ -134,20 +170,29 @@ class AvroTypes {
     const { type, size, scale = 0 } = schema;
     const decimal: Read | null =
       schema.logicalType === 'decimal' ? (from) => decimalText(from.take(size), scale) : null;
-    if (type === 'bytes' && decimal !== null) return { read: decimal };
+    if (type === 'bytes' && decimal !== null) return { read: decimal, scalarName: type, isDecimal: true };
     if (type === 'array') {
       const item = this.of(schema.items!, namespace);
-      return { read: (from) => from.items(() => item.read(from)) };
+      return { read: (from) => from.items((index) => from.member(index, item)) };
     }
     if (type === 'map') {
       const value = this.of(schema.values!, namespace);
-      const read: Read = (from) => Object.fromEntries(from.items(() => [from.take().toString(), value.read(from)]));
+      const entryOf = (from: AvroReader): [string, unknown] => {
+        const key = from.take().toString();
+        return [key, from.member(key, value)];
+      };
+      const read: Read = (from) => Object.fromEntries(from.items(() => entryOf(from)));
       return { read, objectName: 'map' };
     }
     const name = fullName(schema.name ?? '', schema.namespace ?? namespace);
     if (type === 'record' || type === 'error') return this.record(name, schema);
-    if (type === 'enum') return this.define(name, { read: (from) => from.oneOf(schema.symbols!) });
-    if (type === 'fixed') return this.define(name, { read: decimal ?? ((from) => from.take(size).toString('base64')) });
+    if (type === 'enum') return this.define(name, { read: (from) => from.oneOf(schema.symbols!), scalarName: name });
+    if (type === 'fixed')
+      return this.define(name, {
+        read: decimal ?? ((from) => from.take(size).toString('base64')),
+        scalarName: name,
+        isDecimal: decimal !== null,
+      });
     return this.of(type, namespace);
   }
 
@@ -156,7 +201,8 @@ class AvroTypes {
     const record = this.define(name, { read: () => null, objectName: name });
     const namespace = name.slice(0, Math.max(0, name.lastIndexOf('.')));
     const fields = schema.fields!.map((field) => ({ name: field.name, type: this.of(field.type, namespace) }));
-    const read: Read = (from) => Object.fromEntries(fields.map((field) => [field.name, field.type.read(from)]));
+    const read: Read = (from) =>
+      Object.fromEntries(fields.map((field) => [field.name, from.member(field.name, field.type)]));
     record.read = name === VARIABLE_SCALE_DECIMAL ? (from) => decimalOfStruct(read(from)) : read;
     return record;
   }
@@ -171,11 +217,14 @@ export const fullName = (name: string, namespace: string): string =>
   name.includes('.') || namespace === '' ? name : `${namespace}.${name}`;
 
 /** @throws for a schema that cannot be read. The decoder throws for bytes that do not match it. */
-export const avroDecoder = (schema: string, imports: readonly string[]): ((bytes: Buffer) => unknown) => {
+export const avroDecoder = (
+  schema: string,
+  imports: readonly string[],
+): ((bytes: Buffer, branches?: BranchNote[]) => unknown) => {
   const types = new AvroTypes();
   const { read } = [...imports, schema].map((text) => types.of(JSON.parse(text) as Schema, '')).at(-1)!;
-  return (bytes) => {
-    const from = new AvroReader(bytes);
+  return (bytes, branches = []) => {
+    const from = new AvroReader(bytes, branches);
     const value = read(from);
     if (!from.isAtEnd) throw new Error('bytes follow the value');
     return value;

@@ -41,6 +41,12 @@ export const unscaledOf = (value: unknown, { precision, scale, size }: DecimalTy
   return Buffer.from(hex.padStart(2 * length, '0'), 'hex');
 };
 
+/** Returns the places that a decimal text or number has behind its point, as Java's `BigDecimal` counts them. */
+export const scaleOf = (value: unknown): number => {
+  const [, fraction = '', exponent = '0'] = /^-?\d+(?:\.(\d+))?(?:e([+-]?\d{1,3}))?$/i.exec(String(value)) ?? [];
+  return fraction.length - Number(exponent);
+};
+
 /** The name of Debezium's struct for a NUMERIC column without a fixed scale. */
 export const VARIABLE_SCALE_DECIMAL = 'io.debezium.data.VariableScaleDecimal';
 

@@ -1,5 +1,6 @@
 import type { KafkaRecord } from '#kafka';
 import { exactJson, exactText, scalarText } from '#kernel';
+import { headerOfBranches, type BranchNote } from './avro-branches.js';
 import { ConnectPayloads } from './connect-json.js';
 import { isChange, isObject, objectIn, rowOf, unchangedColumnsOf, type Change } from './debezium.js';
 import type { SchemaRegistry } from './schema-registry.js';
@@ -27,6 +28,8 @@ export interface ReadRecord {
   readonly isTruncation?: boolean;
   /** The members of the value that stand for those of the key's former value. */
   readonly unchanged?: readonly string[];
+  /** The value of `BRANCHES_HEADER`, if the document needs one. */
+  readonly branches?: Buffer;
   /** Why the record may not have the effect that its producer meant. */
   readonly warning?: Warning;
 }
@@ -80,13 +83,15 @@ export class Documents {
     const warning = value.warning ?? key.warning;
     const read = { key: keyDocument === undefined ? record.key : keyOf(keyDocument), ...(warning && { warning }) };
     if (document === undefined) return { ...read, value: record.value, isDocument: false };
-    return { ...read, ...(isChange(document) ? effectOf(document) : valueOf(document)) };
+    if (isChange(document)) return { ...read, ...effectOf(document) };
+    return { ...read, ...valueOf(document), ...(value.branches && { branches: headerOfBranches(value.branches) }) };
   }
 }
 
 interface Decoded {
   /** Absent if the bytes stay unchanged. */
   readonly document?: unknown;
+  readonly branches?: readonly BranchNote[];
   readonly warning?: Warning;
 }
 
@@ -114,8 +119,9 @@ class Side {
       warning: { kind: `${this.name}s are not decoded`, detail: `schemas/${framed.path}: ${reason}` },
     });
     try {
-      const document = this.schemas!.decode(framed, framed.bytes);
-      if (document !== undefined) return { document };
+      const branches: BranchNote[] = [];
+      const document = this.schemas!.decode(framed, framed.bytes, branches);
+      if (document !== undefined) return branches.length === 0 ? { document } : { document, branches };
       const isBinaryKey = this.name === 'key' && framed.sign === 'lookalike' && !this.schemas!.hasSchemas;
       return isBinaryKey ? {} : stays('the registry does not have it');
     } catch (error) {
@@ -157,6 +163,9 @@ const byId = (bytes: Buffer): Framed | null => {
   const sign = id > LIKELY_ID_MAX || NUMBER_BYTES.includes(bytes.length) ? 'lookalike' : 'prefix';
   return id > 0 ? { path: `ids/${id}`, sign, bytes: bytes.subarray(ID_BYTES) } : null;
 };
+
+/** Whether the bytes begin with the id of a schema, and are not likely to be a binary number. */
+export const namesSchema = (bytes: Buffer): boolean => byId(bytes)?.sign === 'prefix';
 
 const byGuid = (bytes: Buffer): Framed | null => {
   if (bytes.length < GUID_BYTES || bytes[0] !== 1) return null;

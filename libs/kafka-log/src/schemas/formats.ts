@@ -1,9 +1,18 @@
 import { exactJson } from '#kernel';
+import type { BranchNote } from './avro-branches.js';
 import { avroDecoder } from './avro.js';
 import { protobufDecoder } from './protobuf.js';
 
-/** Decodes bytes by a schema, to a value for `exactText`. Throws if they do not match it. */
-export type Decode = (bytes: Buffer) => unknown;
+/** Decodes bytes by a schema, to a value for `exactText`. Throws if they do not match it. Avro adds to `branches`. */
+export type Decode = (bytes: Buffer, branches?: BranchNote[]) => unknown;
+
+/** A step that Confluent's serializers or deserializers run on each record, such as the encryption of fields. */
+interface Rule {
+  readonly name?: string;
+  readonly type?: string;
+  readonly mode?: string;
+  readonly disabled?: boolean;
+}
 
 export interface RegisteredSchema {
   readonly schema: string;
@@ -14,6 +23,7 @@ export interface RegisteredSchema {
   readonly schemaType?: string;
   /** Other schemas of the registry that this one uses. */
   readonly references?: readonly { readonly subject: string; readonly version: number }[];
+  readonly ruleSet?: { readonly domainRules?: readonly Rule[]; readonly encodingRules?: readonly Rule[] };
 }
 
 /** `imports` are the referenced schemas, each after its own references. @throws (rejects) for a schema that cannot be read */

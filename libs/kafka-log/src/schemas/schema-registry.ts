@@ -32,7 +32,8 @@ export interface SchemaWithImports {
   readonly missing: string[];
 }
 
-const latestPathOf = (subject: string): string => `subjects/${encodeURIComponent(subject)}/versions/latest`;
+const versionPathOf = (subject: string, version: number | 'latest', { deleted = false } = {}): string =>
+  `subjects/${encodeURIComponent(subject)}/versions/${version}${deleted ? '?deleted=true' : ''}`;
 
 /** A client of Confluent's schema registry API. It keeps no schemas. */
 export class SchemaRegistry {
@@ -52,12 +53,21 @@ export class SchemaRegistry {
 
   /** Resolves with false also if the login may not read the subject, since decoding does not need that right. It rejects as `find` does. */
   async hasSubject(subject: string): Promise<boolean> {
-    return (await this.ask(latestPathOf(subject), { mayRefuse: true })) !== null;
+    return (await this.ask(versionPathOf(subject, 'latest'), { mayRefuse: true })) !== null;
   }
 
   /** Returns the subject's latest version, or null if the registry has no such subject. It rejects as `find` does. */
   async latest(subject: string): Promise<SchemaWithImports | null> {
-    return this.withImports(await this.ask(latestPathOf(subject)));
+    return this.withImports(await this.ask(versionPathOf(subject, 'latest')));
+  }
+
+  /** Returns null if the subject lacks that version. A softly deleted one counts only with `deleted`. It rejects as `find` does. */
+  async version(
+    subject: string,
+    version: number,
+    options: { readonly deleted: boolean },
+  ): Promise<SchemaWithImports | null> {
+    return this.withImports(await this.ask(versionPathOf(subject, version, options)));
   }
 
   /**
@@ -84,7 +94,7 @@ export class SchemaRegistry {
   ): Promise<void> {
     for (const { subject, version } of references ?? []) {
       // Records outlive the soft deletion of a version that their schema refers to.
-      const path = `subjects/${encodeURIComponent(subject)}/versions/${version}?deleted=true`;
+      const path = versionPathOf(subject, version, { deleted: true });
       if (seen.has(path) || seen.size >= IMPORTS_MAX) continue;
       seen.add(path);
       const imported = await this.ask(path);

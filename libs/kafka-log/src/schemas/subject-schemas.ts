@@ -1,5 +1,6 @@
 import type { ExternalFinding } from '#command-log';
 import { TidelineError, type Clock } from '#kernel';
+import type { BranchNote } from './avro-branches.js';
 import { decoderOf, type Decode } from './formats.js';
 import { LOST_SCHEMAS, type SchemaRegistry } from './schema-registry.js';
 
@@ -68,8 +69,8 @@ export class SubjectSchemas {
   }
 
   /** Returns undefined if the schema is not loaded. @throws for bytes that do not match the schema */
-  decode({ path, sign }: SchemaName, bytes: Buffer): unknown {
-    const document = this.decoders.get(path)?.(bytes);
+  decode({ path, sign }: SchemaName, bytes: Buffer, branches?: BranchNote[]): unknown {
+    const document = this.decoders.get(path)?.(bytes, branches);
     // A number may name another topic's schema and match it by chance, which proves nothing.
     if (document !== undefined && sign !== 'lookalike') this.options.findings.add(`${this.side}-schemas`);
     return document;

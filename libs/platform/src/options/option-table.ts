@@ -150,7 +150,7 @@ export const OPTION_TABLE = {
     ['standalone'],
     kind.viewNames,
     [],
-    'topics of --kafka-publish whose JSON values are written as Avro, by the latest schema of the subject TOPIC-value in the schema registry',
+    'topics of --kafka-publish whose JSON values are written as Avro, by the subject TOPIC-value in the schema registry, and their keys by TOPIC-key if that exists',
     { fallbackText: 'none' },
   ),
   'kafka-config': shared(
