@@ -63,13 +63,13 @@ testIf(hasKcat)('kafka.md writes a record, and reads it in both ways', () => she
 testIf(hasRedis)('redis.md writes an entry, and reads it in both ways', () => shell.type(example('redis')));
 
 testIf(hasKcat && hasRedis)(
-  "external-kafka.md reads a topic, with the cluster's Kafka port as the broker",
+  "external-topics.md reads a topic, with the cluster's Kafka port as the broker",
   async () => {
     await ask('topic create customers --compact');
     await shell.type(
-      example('external-kafka'),
+      example('external-topics'),
       await shell.start(
-        blocks('external-kafka', 'sh')
+        blocks('external-topics', 'sh')
           .find(({ code }) => code.includes('--kafka-topics'))!
           .code.trim(),
       ),

@@ -15,7 +15,7 @@ import { untilTrue } from '../../support/until-true.js';
 
 const LISTENER = 'listener.name.sasl_plaintext.oauthbearer';
 const CLASSES = 'org.apache.kafka.common.security.oauthbearer';
-const SECTION = readFileSync('docs/external-kafka.md', 'utf8').split('### OAUTHBEARER')[1];
+const SECTION = readFileSync('docs/kafka-connections.md', 'utf8').split('### OAUTHBEARER')[1];
 
 const exampleIn = (language: string): string => SECTION.split(`\`\`\`${language}\n`)[1].split('```')[0];
 const textAt = async ({ url }: TestNode, path: string): Promise<string> => (await fetch(url + path)).text();
