@@ -73,6 +73,12 @@ test('tests of views print the warnings, and the views run', () => {
   ]);
 });
 
+test('an option that is refused as misplaced is not called ignored', () => {
+  expect(() => all.sessions(1, columns, plus({}, { delayMs: 1 })).to('out', named)).toThrow('an option of the topic');
+  expect(() => all.aggregate(columns).view(plus(named, { migrate: {} }))).toThrow('migrate is for projections');
+  expect(takeUnknownOptions()).toEqual([]);
+});
+
 test('topic() and to() go on refusing an unknown option of their own, and suggest a name', () => {
   expect(() => topic('a', plus({ value }, { delay: 1 }))).toThrow('there is no option delay. Did you mean delayMs?');
   expect(() => all.to('out', plus(named, { late: 'a' }))).toThrow('there is no option late. Did you mean lateTo?');

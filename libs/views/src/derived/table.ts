@@ -259,10 +259,10 @@ export class Table<Row> extends Rows<Row, string> {
     // `Fields` is always `Row`. As a parameter, it lets a table pass for one of a wider row.
     options: DerivedViewOptions<Row, Lookups, Sorted> & Indexed<NoInfer<Fields>>,
   ): DerivedView<Row, Lookups, Sorted> {
-    noteUnknownOptions('view', this.view, options, VIEW_OPTIONS);
     const placed = { ...(options as DerivedViewOptions), [DECLARED_AT]: placeOfCaller(this.view) };
     const step: ViewStep = { kind: 'view', input: this.step, options: placed };
     checkView(step);
+    noteUnknownOptions('view', this.view, options, VIEW_OPTIONS);
     return new DerivedView(step);
   }
 }

@@ -48,6 +48,11 @@ const WINDOW_OPTIONS: OptionNames<FinalWindowOptions<unknown>> = {
 };
 const JOIN_OPTIONS: OptionNames<JoinOptions<unknown, unknown, unknown>> = { unmatched: true, ...TIME_OPTIONS };
 
+/** A misplaced option is not ignored, since `to` refuses the stream for it. */
+const noteOptionsOfState: typeof noteUnknownOptions = (call, called, options, names) => {
+  if (misplacedProblem(options as object) === null) noteUnknownOptions(call, called, options, names);
+};
+
 export interface Session {
   readonly key: string;
   /** The times of the first and of the last event, in ms since the epoch. */
@@ -108,7 +113,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
    * topic has `delayMs`, the handlers get the events in the order of their arrival, and not in that of their times.
    */
   fold<State, Out = Value>(options: StreamFoldOptions<Value, State, Out>): Events<Out> {
-    noteUnknownOptions('fold', this.fold, options, FOLD_OPTIONS);
+    noteOptionsOfState('fold', this.fold, options, FOLD_OPTIONS);
     const { initial, on, expired, ttlMs } = { ...options };
     const code = [JSON.stringify(initial), ...handlersOf(on).flat(), expired];
     const problem = foldProblem({ initial, on }) ?? misplacedProblem(options);
@@ -133,7 +138,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     columns: Columns,
     options: TimeOptions<Value> = {},
   ): Events<Aggregated<Session, Columns>> {
-    noteUnknownOptions('sessions', this.sessions, options, TIME_OPTIONS);
+    noteOptionsOfState('sessions', this.sessions, options, TIME_OPTIONS);
     return folded(
       this.step,
       sessioning(gapMs, columns as AggregateStep['aggregates'], options as TimeOptions<unknown>),
@@ -145,7 +150,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     options: FinalWindowOptions<Value>,
     columns: Columns,
   ): Events<Aggregated<FinalWindow, Columns>> {
-    noteUnknownOptions('finalWindows', this.finalWindows, options, WINDOW_OPTIONS);
+    noteOptionsOfState('finalWindows', this.finalWindows, options, WINDOW_OPTIONS);
     const folding = finalWindowing(options as FinalWindowOptions<unknown>, columns as AggregateStep['aggregates']);
     return folded(this.step, folding);
   }
@@ -160,7 +165,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     combine: (left: Value, right: Other, key: string) => Out,
     options: JoinOptions<Value, Other, Unmatched> = {},
   ): Events<Out | Unmatched> {
-    noteUnknownOptions('joinWithin', this.joinWithin, options, JOIN_OPTIONS);
+    noteOptionsOfState('joinWithin', this.joinWithin, options, JOIN_OPTIONS);
     const both: ChainStep = { kind: 'either', call: 'joinWithin', input: this.step, other: other?.step };
     type Any = Parameters<typeof joining>;
     return folded(both, joining(ms, combine as Any[1], options as Any[2]));
