@@ -48,6 +48,7 @@ import { WatchStream, type WatchRequest } from './service/streams/watch-stream.j
 import type { SystemServices } from './service/system-services.js';
 import { TopicDirectory } from './service/topic-directory.js';
 import { Admission, EXCEPTIONS } from './service/writes/admission.js';
+import { LateCopies } from './service/writes/late-copies.js';
 import { ClientLog } from './service/writes/bound-topics.js';
 import { GatewayProducer } from './service/writes/gateway-producer.js';
 import type { MisplacedKeys } from './service/writes/misplaced-keys.js';
@@ -102,6 +103,7 @@ export class GatewayServices implements ProtocolServices, OutletServices {
   readonly views: Pick<ViewQuery, 'archive'>;
   readonly declared: DeclaredTopics;
   readonly admission: Admission;
+  private readonly lateCopies: LateCopies;
   readonly hostMemory: HostMemory;
   readonly commits: ConstrainedCommits;
   readonly deletions = new Deletions(this);
@@ -176,7 +178,9 @@ export class GatewayServices implements ProtocolServices, OutletServices {
     this.memory = new RequestMemory(memoryParts);
     this.arrivals = new ArrivingRequests(this.memory, memoryParts);
     const clientLog = new ClientLog({ log, sessions, views, topics: this.topics, limits: this.limits });
+    this.lateCopies = new LateCopies(this.time, () => this.ownNode !== null && this.topics.nodeCount === 1);
     const basics = {
+      lateCopies: this.lateCopies,
       clientLog,
       memory: this.memory,
       log,
@@ -335,6 +339,7 @@ export class GatewayServices implements ProtocolServices, OutletServices {
   async close(): Promise<void> {
     this.streams.close();
     this.arrivals.close();
+    this.lateCopies.close();
     this.memory.close();
     this.topics.close();
     this.system.topics.close();

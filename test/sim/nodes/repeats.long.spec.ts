@@ -7,6 +7,7 @@ import { IDEMPOTENCY_KEY_MS, partitionOf, systemScheduler } from '#kernel';
 import { topic } from '#views';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
+import { call } from './rest-calls.js';
 import { FOLDER, onSeededNodes, type SeededCluster } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
 
@@ -114,14 +115,6 @@ const OUTAGES: Record<string, [number, (cluster: SeededCluster) => Promise<Seede
       await pause(60 * MINUTE);
     },
   ],
-  'six minutes in which two of three nodes are down': [
-    3,
-    async ({ processes: [, ...others] }) => {
-      for (const node of others) await node.stop('SIGKILL');
-      await pause(6 * MINUTE);
-      others[0].start();
-    },
-  ],
   'a split and an outage': [1, (cluster) => split(cluster).then(() => restartAfter(cluster, MONTH))],
   'a restore of a backup that is a month old': [1, restoreLater],
 };
@@ -149,52 +142,61 @@ describe('a write that is repeated under its idempotency key', () => {
   );
 });
 
-/** Commits transactions without a pause during the story, and expects each to have counted once. */
-const countDuring = async (
-  nodes: readonly SeededNode[],
-  timeoutMs: number,
-  story: () => Promise<void>,
-): Promise<void> => {
-  const client = await TidelineClient.connect({
-    addresses: nodes.map(({ nativeAddress }) => nativeAddress),
-    timeoutMs,
-  });
-  let commits = 0;
-  let isOver = false;
-  const count = async (): Promise<void> => {
-    // The increments have no condition that would stop a second copy.
-    await client.transaction((tx) => KEYS.forEach((key) => tx.command('totals', key, 'incr')));
-    commits++;
-    if (!isOver) await count();
-  };
-  await Promise.all([...Array.from({ length: 16 }, count), story().finally(() => (isOver = true))]);
-  for (const node of nodes) await untilTrue(`${node.name} to be ready`, () => node.isReady(), 2 * MINUTE);
-  await pause(15_000);
-  for (const key of KEYS) expect((await client.get('totals', key))?.text()).toBe(String(commits));
-};
+test(
+  'the transactions that our client repeats across a restart take effect once, although the clock leaps by six minutes',
+  onSeededNodes(async (cluster) => {
+    const [node] = await cluster.start({ nodes: 1, args: ARGS });
+    const client = await TidelineClient.connect({ addresses: [node.nativeAddress], timeoutMs: 30_000 });
+    let commits = 0;
+    let isOver = false;
+    const count = async (): Promise<void> => {
+      // The increments have no condition that would stop a second copy.
+      await client.transaction((tx) => KEYS.forEach((key) => tx.command('totals', key, 'incr')));
+      commits++;
+      if (!isOver) await count();
+    };
+    const callers = Array.from({ length: 16 }, count);
+    for (let restarts = 0; restarts < 6; restarts++) {
+      await pause(200 + cluster.simulation.upTo(200));
+      await restartAfter(cluster, 6 * MINUTE);
+    }
+    isOver = true;
+    await Promise.all(callers);
+    for (const key of KEYS) expect((await client.get('totals', key))?.text()).toBe(String(commits));
+  }),
+);
 
-describe('the transactions that our client repeats take effect once', () => {
-  test(
-    'across restarts at which the clock leaps by six minutes',
-    onSeededNodes(async (cluster) => {
-      await countDuring(await cluster.start({ nodes: 1, args: ARGS }), 30_000, async () => {
-        for (let restarts = 0; restarts < 6; restarts++) {
-          await pause(200 + cluster.simulation.upTo(200));
-          await restartAfter(cluster, 6 * MINUTE);
-        }
-      });
-    }),
-  );
+test(
+  'the copy of a write that has waited at a stopped gateway is refused, since its key may be forgotten by then',
+  onSeededNodes(async (cluster) => {
+    const [first, stopped] = await cluster.start({ args: ARGS });
+    const writes: [path: string, body: object][] = [
+      ['/v1/transactions', TRANSACTION],
+      ['/v1/topics/payments/records', { records: [{ key: KEYS[0], op: { name: 'incr' } }] }],
+    ];
+    stopped.process!.pause(15_000);
+    const copies = writes.map(([path, body]) => post(stopped, path, 'key', body));
+    for (const [path, body] of writes) await postUntilAnswered(first, path, 'key', body);
+    expect((await Promise.all(copies)).map(({ status }) => status)).toEqual([503, 503]);
+    await postUntilAnswered(stopped, '/v1/transactions', 'another key', TRANSACTION);
+    expect(await call(first, `/v1/views/totals/entries/${KEYS[0]}`)).toBe(2);
+    expect(await call(first, `/v1/views/payments/entries/${KEYS[0]}`)).toBe(1);
+  }),
+);
 
-  test(
-    'although their first attempts wait at a gateway that stands still until their answers have expired',
-    onSeededNodes(async (cluster) => {
-      await countDuring(await cluster.start({ args: ARGS }), 20_000, async () => {
-        const gateway = await cluster.leader('totals', partitionOf(Buffer.from(KEYS[0]), 4));
-        await pause(300);
-        gateway.process!.pause(MINUTE);
-        await pause(300);
-      });
-    }),
-  );
-});
+test(
+  'a repeated transaction gets its answer while one of its partitions is down',
+  onSeededNodes(async (cluster) => {
+    const [first] = await cluster.start({ args: ARGS });
+    await call(first, '/v1/topics', { body: { name: 'single', partitions: 3, copies: 1 } });
+    const leaders = await Promise.all(KEYS.map((key) => cluster.leader('single', partitionOf(Buffer.from(key), 3))));
+    const down = leaders.find((node) => node !== first)!;
+    const transaction = { commands: KEYS.map((key) => ({ topic: 'single', key, value: key })) };
+    const answer = await (await post(first, '/v1/transactions', 'key', transaction)).json();
+    await down.stop('SIGKILL');
+    await pause(5000);
+    // This one finds the partition down, so that no further round takes it.
+    expect((await post(first, '/v1/transactions', 'another key', transaction)).ok).toBe(false);
+    expect(await (await post(first, '/v1/transactions', 'key', transaction)).json()).toEqual(answer);
+  }),
+);

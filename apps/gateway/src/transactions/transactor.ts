@@ -20,6 +20,7 @@ import type { SystemServices } from '../service/system-services.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
 import { EXCEPTIONS, type Admission, type Admitted, type Allowed } from '../service/writes/admission.js';
 import { AwaitedResults } from '../service/writes/awaited-results.js';
+import type { LateCopies } from '../service/writes/late-copies.js';
 import { randomIdempotencyKey } from '../service/writes/long-transactions.js';
 import type { WritePath } from '../service/writes/write-path.js';
 import { ConsumedRecords } from './consumed-records.js';
@@ -56,6 +57,7 @@ export interface TransactorParts {
   readonly writes: WritePath;
   readonly groups: Pick<Groups, 'allow'>;
   readonly admission: Admission;
+  readonly lateCopies: LateCopies;
   readonly commits: ConstrainedCommitter;
   readonly level: ClusterLevel;
   readonly limits: GatewayLimits;
@@ -91,6 +93,7 @@ export class Transactor {
     level.assert(LEVEL_OF.transactions, 'transactions across partitions');
     if (request.allOrNothing) level.assert(LEVEL_OF.allOrNothing, 'transactions that a failing command rejects');
     if (request.ranges?.length) level.assert(LEVEL_OF.rangeConditions, 'queries in transactions');
+    if (request.idempotencyKey !== null) this.parts.lateCopies.assertFresh();
     if (request.consumed !== null) groups.allow(user, request.consumed.group);
     const allowed = request.writes.map(({ topic, record }) =>
       admission.allow(user, topic, recordsOfCommand(record as EntryCommand), EXCEPTIONS.rounds),

@@ -17,9 +17,11 @@ import {
   DEL_IF,
   IDEMPOTENCY_KEY_BYTES_MAX,
   PUT_IF,
+  batchSessionHigh,
   decodeRecords,
   encodeConditionalOp,
   encodeGuard,
+  isIdempotencyKey,
   partitionOfIdempotencyKey,
   type EntryCondition,
   type RecordInput,
@@ -34,6 +36,7 @@ import { checkCommand, recordsOfCommand, rejectionOf, type EntryCommand } from '
 import type { ClusterLevel } from '../cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { GatewayProducer } from './gateway-producer.js';
+import type { LateCopies } from './late-copies.js';
 import { checkKey, checkRecordBytes, checkRecordKey } from '../records/record-json.js';
 import { RecordAppends, allProduced, inRequestOrder, type ProducedPart } from './record-appends.js';
 import { type TopicDirectory } from '../topic-directory.js';
@@ -149,6 +152,7 @@ export interface WritePathParts {
   readonly level: ClusterLevel;
   readonly producer: GatewayProducer;
   readonly admission: Admission;
+  readonly lateCopies: LateCopies;
   readonly constrained: ConstrainedWriter;
   /** The exception for the transactions of this path. */
   readonly except?: Exception;
@@ -203,6 +207,7 @@ export class WritePath {
   ): Promise<AppendAnswer> {
     const allowed = this.parts.admission.allow(user, topicName, given, EXCEPTIONS.rounds);
     const { acks, idempotencyKey } = options;
+    if (idempotencyKey !== null) this.parts.lateCopies.assertFresh();
     const deadlineMs = this.deadlineMs();
     const topic =
       acks === 'applied' ? await this.parts.topics.view(topicName) : await this.parts.topics.topic(topicName);
@@ -310,7 +315,8 @@ export class WritePath {
     idempotencyKey: string | null,
     { usesReserve = false, timeoutMs = 0 } = {},
   ): Promise<TransactionAnswer> {
-    const { topics, limits, admission, except, constrained } = this.parts;
+    const { topics, limits, admission, except, constrained, lateCopies } = this.parts;
+    if (idempotencyKey !== null) lateCopies.assertFresh();
     const deadlineMs = this.deadlineMs(timeoutMs);
     const { conditions } = transaction;
     const { records, places } = recordsOfTransaction(transaction, limits);
@@ -370,6 +376,7 @@ export class WritePath {
     const { topics, admission, constrained } = this.parts;
     const applied = options.acks === 'applied';
     const admitted = await admission.admitBatch(user, target, batch, applied);
+    if (isIdempotencyKey(batchSessionHigh(admitted))) this.parts.lateCopies.assertFresh();
     const deadlineMs = this.deadlineMs(options.timeoutMs);
     const partitions = options.partitions || undefined;
     const plain = (): Promise<AppendResult> =>
@@ -535,6 +542,8 @@ export class WritePath {
   ): Promise<EntryWrite> {
     const { topics, producer, admission, constrained } = this.parts;
     const [allowed] = admission.allow(user, viewName, [given], EXCEPTIONS.rounds);
+    const { idempotencyKey } = options;
+    if (idempotencyKey !== null) this.parts.lateCopies.assertFresh();
     const deadlineMs = this.deadlineMs();
     const known = topics.known(viewName);
     const topic = known !== null && known.view.kind !== 'none' ? known : await topics.view(viewName);
@@ -543,7 +552,6 @@ export class WritePath {
       : partitionOf(given.key!, topic.partitions);
     const target = { topic: topic.name, partition };
     const record = admission.into(user, topic, partition)(allowed);
-    const { idempotencyKey } = options;
     const plain = (): Promise<ProducedRecords> =>
       idempotencyKey === null
         ? producer.append(target, [record], options.acks)
