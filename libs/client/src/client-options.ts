@@ -13,7 +13,10 @@ export interface TidelineClientOptions {
   readonly tls?: boolean | { readonly ca: string | Buffer };
   /** The expected cluster id. A cluster with another id fails with `cluster-mismatch`. Default: any cluster. */
   readonly clusterId?: string;
-  /** Time limit of a request, ms, retries included. If it is set, `connect` waits this long for a starting node. Default 10,000. */
+  /**
+   * Time limit of a request, ms, retries included. If it is set, `connect` waits this long for a starting node. A transaction, or a write
+   * with an idempotency key, is repeated for at most four minutes after an attempt that may have taken effect. Default 10,000.
+   */
   readonly timeoutMs?: number;
   /** Time limit for connecting to one node, ms. Default 2,000. */
   readonly connectTimeoutMs?: number;

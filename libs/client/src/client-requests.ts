@@ -44,7 +44,10 @@ export interface AppendOptions {
    * and no projection.
    */
   readonly partition?: number;
-  /** A call that is repeated with the same key takes effect once and gets the same answer, also through REST. */
+  /**
+   * A call that is repeated with the same key within five minutes takes effect once and gets the same answer, also through REST. Time in
+   * which its partition could not take writes does not count.
+   */
   readonly idempotencyKey?: string;
 }
 
@@ -164,7 +167,7 @@ export interface Transaction {
   >)[];
   /** Puts, deletes and commands of data types, each with a key. */
   readonly commands: readonly RecordToAppend[];
-  /** A transaction that is repeated with the same key takes effect once. */
+  /** A transaction that is repeated with the same key within five minutes takes effect once. See `AppendOptions.idempotencyKey`. */
   readonly idempotencyKey?: string;
 }
 

@@ -271,7 +271,8 @@ export class TidelineClient {
 
   /**
    * Appends up to 4,096 records in one transaction, whatever their partitions, so that constraints judge only their end state. A repeat with
-   * the same key and records gets the first answer, even a refusal. Errors: as `append` · `request-too-large` · `not-unique` · `missing-parent`
+   * the same key and records within five minutes gets the first answer, even a refusal.
+   * Errors: as `append` · `request-too-large` · `not-unique` · `missing-parent`
    * @deprecated Only `tideline import` needs this. It stays because 0.6.0 had it.
    */
   async appendAtomically(

@@ -44,7 +44,7 @@ const withinPage = (entries: readonly Entry[]): readonly Entry[] => {
   return end < 0 ? entries : entries.slice(0, Math.max(1, end));
 };
 
-const idempotencyKey = text('A retry takes effect once');
+const idempotencyKey = text('A retry within five minutes takes effect once');
 export const writeFields = { acks, idempotencyKey };
 
 /** @throws TidelineError `bad-request` */

@@ -21,7 +21,7 @@ import { READ_CONDITIONS, WRITE_CONDITIONS, headers, inPath, leaderHeaders } fro
 
 const IDEMPOTENCY_KEY = {
   'Idempotency-Key':
-    `Retries with the same key take effect once and get the same response, for ${IDEMPOTENCY_KEY_MS / 60_000} minutes. ` +
+    `Retries with the same key take effect once and get the same response, for ${IDEMPOTENCY_KEY_MS / 60_000} minutes, not counting an outage. ` +
     'A different request with that key fails with `idempotency-conflict`, if it goes to the same place: ' +
     'each partition has its own keys, and transactions across partitions have theirs. ' +
     'A partition that holds a million keys refuses new ones as `overloaded`',

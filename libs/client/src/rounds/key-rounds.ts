@@ -52,7 +52,8 @@ export const LATEST = { consistency: 'linearizable' } as const;
 export interface RoundOptions {
   /**
    * A call that repeats the key of one that has written to the same entry within five minutes does nothing, and is `repeated`. That holds
-   * after an unknown outcome and across processes. Arguments are not compared, and a call that wrote nothing is not remembered.
+   * after an unknown outcome and across processes. Arguments are not compared, and a call that wrote nothing is not remembered. Time in
+   * which the partition could not take writes does not count.
    */
   readonly idempotencyKey?: string;
 }

@@ -12,7 +12,7 @@ import { errorReply } from '../errors.js';
  * A gateway uses a key for one script after the other. Receipts therefore take memory by the scripts in flight, not by their rate.
  */
 
-/** A receipt outlasts every attempt of its script by far, unless a node stands still or the clocks jump. See `mayHaveExpired`. */
+/** A receipt outlasts every attempt of its script by far, unless a gateway stands still. Lost time does not age it. See `mayHaveExpired`. */
 export const RECEIPT_TTL_MS = 10 * 60_000;
 /** A receipt keeps a reply up to this size. */
 const REPLY_BYTES_MAX = 256 * 1024;
