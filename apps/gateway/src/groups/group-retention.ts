@@ -1,14 +1,14 @@
 import { pendingPrefixOf } from '#groups';
-import { GROUPS_TOPIC, TidelineError, isTidelineError, mapInTurns } from '#kernel';
+import { GROUPS_TOPIC, TidelineError, isTidelineError, logTimeNow, mapInTurns } from '#kernel';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import type { SystemServices } from '../service/system-services.js';
 import type { GroupLeadership } from './group-leadership.js';
 import type { ListedGroup, ViewGroupStore } from './view-group-store.js';
 
-/** The pause after a sweep, unless the retention is shorter. */
+/** The log time between two sweeps, unless the retention is shorter. */
 const SWEEP_EVERY_MS = 60_000;
-/** The pause before the first sweep, and after one that has failed. No pause is shorter. */
-const RETRY_MS = 1_000;
+/** A sweep begins within this time after a start, a failure or a leap of log time. */
+const CHECK_EVERY_MS = 1_000;
 const WRITES_AT_ONCE = 16;
 
 interface GroupRetentionParts {
@@ -31,23 +31,17 @@ const isKept = ({ record }: ListedGroup): boolean => record.usedBy !== 'kafka';
 export class GroupRetention {
   /** The groups that stay: those of the last listing, and one for each call of `admit` since. Only a new listing refuses a group. */
   private keptCountMax = 0;
+  private sweptAtMs = Number.NEGATIVE_INFINITY;
   private cancelNext = (): void => undefined;
   private isClosed = false;
 
   constructor(private readonly parts: GroupRetentionParts) {}
 
   /** Every gateway sweeps, because each needs the count, and because during an upgrade the coordinator may still give groups an expiry. */
-  start(afterMs = RETRY_MS): void {
+  start(): void {
     if (this.isClosed) return;
-    const { system, limits, time } = this.parts;
-    const pauseMs = Math.max(RETRY_MS, Math.min(SWEEP_EVERY_MS, limits.kafkaOffsetsRetentionMs || Infinity));
-    this.cancelNext = time.scheduler.after(afterMs, () => {
-      if (system.topics.known(GROUPS_TOPIC) === null) return this.start();
-      this.sweep().then(
-        () => this.start(pauseMs),
-        () => this.start(),
-      );
-    });
+    const again = (): void => this.start();
+    this.cancelNext = this.parts.time.scheduler.after(CHECK_EVERY_MS, () => void this.sweepIfDue().then(again, again));
   }
 
   close(): void {
@@ -68,6 +62,15 @@ export class GroupRetention {
         'find unused ones with `tideline group list`, and remove them with `tideline group delete GROUP`',
       { details: { limit } },
     );
+  }
+
+  private async sweepIfDue(): Promise<void> {
+    const { system, limits, time } = this.parts;
+    const nowMs = logTimeNow(time.clock);
+    const everyMs = Math.min(SWEEP_EVERY_MS, limits.kafkaOffsetsRetentionMs || Infinity);
+    if (Math.abs(nowMs - this.sweptAtMs) < everyMs || system.topics.known(GROUPS_TOPIC) === null) return;
+    await this.sweep();
+    this.sweptAtMs = nowMs;
   }
 
   private async sweep(): Promise<void> {
