@@ -31,6 +31,11 @@ const ANNOUNCED: readonly AnnouncedError[] = [
     is: ({ code }, call) => code === 'storage-full' && call.startsWith('write'),
   },
   { manual: 'operations.md#failures-and-maintenance', chore: 'silent node', is: ({ code }) => code === 'timeout' },
+  {
+    manual: 'reference/client.md',
+    chore: 'outage of a month',
+    is: ({ code, message }) => code === 'timeout' || code === 'connection-lost' || message.endsWith('and was not sent'),
+  },
   { manual: 'streams.md#outages', chore: 'silent node', is: ({ message }) => message.includes('has had an outage') },
 ];
 

@@ -26,6 +26,8 @@ export class Operator {
   release: Release = { versions: [1], format: 0 };
   memoryBytesMax: number;
   model = new Model();
+  /** True from the kill of all nodes until they are ready again. */
+  isAllDown = false;
   /** The time of each topic's last split, by `performance.now()`. */
   readonly splitAtMs = new Map<string, number>();
 
@@ -109,6 +111,15 @@ export class Operator {
 
   async startAll(): Promise<void> {
     await Promise.all(this.nodes.map((node) => this.start(node)));
+  }
+
+  /** Kills all nodes at once, and starts them again after `meanwhile`. */
+  async withAllDown(meanwhile: () => Promise<void>): Promise<void> {
+    this.isAllDown = true;
+    await Promise.all(this.nodes.map((node) => node.kill()));
+    await meanwhile();
+    await this.startAll();
+    this.isAllDown = false;
   }
 
   async addNode(): Promise<void> {

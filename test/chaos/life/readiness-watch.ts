@@ -11,7 +11,7 @@ export class ReadinessWatch {
   private readonly watching: Promise<void>;
 
   constructor(
-    private readonly cluster: { readonly nodes: readonly LifeNode[]; readonly site: Site },
+    private readonly cluster: { readonly nodes: readonly LifeNode[]; readonly site: Site; readonly isAllDown: boolean },
     private readonly journal: Journal,
   ) {
     this.watching = this.watch();
@@ -19,9 +19,10 @@ export class ReadinessWatch {
 
   private async watch(): Promise<void> {
     for (; !this.isStopped; await pause(this.cluster.site.turnMs())) {
+      if (this.cluster.isAllDown) continue;
       const answers = await Promise.all(this.cluster.nodes.map((node) => node.whyUnready()));
       const reasons = answers.filter((reason) => reason !== null);
-      if (answers.length - reasons.length < READY_NODES_MIN)
+      if (answers.length - reasons.length < READY_NODES_MIN && !this.cluster.isAllDown)
         this.journal.problem(`fewer than ${READY_NODES_MIN} nodes are ready: ${reasons.join('; ')}`);
     }
   }

@@ -16,7 +16,7 @@ export interface ReadRecord {
 export class Reading {
   /** The longest time that a record took to reach the reader. */
   delayMs = 0;
-  private readonly beganMs = Date.now();
+  private beganMs = Date.now();
   private readonly wrong: string[] = [];
   private readonly progress: Counts;
 
@@ -27,6 +27,11 @@ export class Reading {
     private readonly group: string | null = null,
   ) {
     this.progress = group === null ? new Map() : model.progressOf(group);
+  }
+
+  /** The time until now no longer counts as a delay, because the cluster has not run in it. */
+  beginAnew(): void {
+    this.beganMs = Date.now();
   }
 
   /** Returns how many events of the key the reader has got. */

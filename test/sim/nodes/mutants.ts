@@ -1,5 +1,6 @@
 import type { Replacement } from '../mutants.js';
 
+const CLOCKS = 'libs/replica/src/log-state/log-time.js';
 const CONSTRAINTS = 'apps/gateway/src/constraints';
 const NODE_REQUESTS = 'libs/cluster/src/node-requests.js';
 const ROUND = 'apps/gateway/src/transactions/round.js';
@@ -102,5 +103,16 @@ export const NODE_MUTANTS = {
   ],
   'change-lacks-former-row': [
     { file: 'libs/views/src/queries/row-changes.js', find: 'textOf(leaving, listener.fields)', replace: 'null' },
+  ],
+  'outage-ages-keys': [
+    { file: 'libs/wire/src/outage-records.js', find: '!batchIsControl(batch) || lastLogTime === 0', replace: 'true' },
+  ],
+  'own-groups-expire': [
+    { file: 'apps/gateway/src/groups/group-retention.js', find: "record.usedBy !== 'kafka'", replace: 'false' },
+  ],
+  /** A leader stamps by its own clock, and follows that at once. */
+  'log-follows-one-clock': [
+    { file: CLOCKS, find: 'if (lead !== undefined) leads.push(lead);', replace: '' },
+    { file: CLOCKS, find: 'CORRECTION_RATE * passedMs', replace: 'Infinity' },
   ],
 } as const satisfies Record<string, readonly Replacement[]>;

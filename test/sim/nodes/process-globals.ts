@@ -4,7 +4,7 @@ import os from 'node:os';
 import timers from 'node:timers/promises';
 import { format } from 'node:util';
 import v8 from 'node:v8';
-import { pause, randomBelow, systemRng, systemScheduler, type Scheduler } from '#kernel';
+import { pause, randomBelow, systemClock, systemRng, systemScheduler, type Scheduler } from '#kernel';
 import { tcpTransport, type Transport } from '#net';
 import type { Simulation } from './simulation.js';
 
@@ -58,6 +58,7 @@ const timeOf = (simulation: Simulation): Replacement[] => {
     [timers, { setTimeout: (ms: number) => pause(scheduler, ms), setImmediate: () => pause(simulation.current.io, 0) }],
     [AbortSignal, { timeout }],
     [systemScheduler, scheduler],
+    [systemClock, { suspendedMs: simulation.clock.suspendedMs }],
     [Date, { now: simulation.clock.wallMs }],
     // This reading takes no time, because libraries make some only at their first use in a process.
     [performance, { now: () => simulation.queue.now }],

@@ -13,7 +13,9 @@ import { payments } from '../../chaos/life/parts/payments.js';
 import { visits } from '../../chaos/life/parts/visits.js';
 import type { RunResult } from '../run.js';
 import { Balancer } from './balancer.js';
+import { wrongClock } from './chores/clocks.js';
 import { addUsers, newTopics } from './chores/metadata.js';
+import { outageOfAMonth, pausedConsumer } from './chores/months.js';
 import { absentReplica, fullDisks, killedNode, lostLeader, silentNode } from './chores/outages.js';
 import { racingQueries } from './chores/racing-queries.js';
 import { racingWriters } from './chores/racing-writers.js';
@@ -61,6 +63,9 @@ const SEEDED_CHORES: Readonly<Record<string, SeededChore>> = {
   'full disks': fullDisks,
   'racing queries': racingQueries,
   'racing writers': racingWriters,
+  'outage of a month': outageOfAMonth,
+  'paused consumer': pausedConsumer,
+  'wrong clock': wrongClock,
 };
 
 export const CHORE_NAMES = Object.keys(SEEDED_CHORES);

@@ -51,6 +51,8 @@ export class SeededNode {
   isStopping = false;
   /** The bytes in use of its heap of 2 GiB. */
   heapBytes = 0;
+  /** How far the machine's wall clock is ahead of the right time. It is negative for a clock that is behind. */
+  clockAheadMs = 0;
   /** Its way to the simulation's database; null unless its present process has asked for one. */
   source: MemorySource | null = null;
   private launch: Omit<Launch, 'name'> = { basePort: 0, args: [], views: '' };
@@ -161,7 +163,7 @@ export class SeededNode {
   private machineOf({ scheduler, io, transport }: SimulatedProcess, port: ProcessPort): Machine {
     const { clock, rng } = this.simulation;
     return {
-      clock,
+      clock: { ...clock, wallMs: () => clock.wallMs() + this.clockAheadMs },
       scheduler,
       rng: rng.fork(),
       ids: rng.fork(),

@@ -28,10 +28,17 @@ export class Simulation {
   readonly http = new SimulatedHttp(this);
   /** The process that runs the story, with its clients. */
   readonly test: SimulatedProcess;
-  readonly clock: Clock = {
+  /** A clock that takes no notice of `skip`. */
+  readonly unskippedClock: Clock = {
     wallMs: () => START_WALL_MS + Math.floor(this.queue.now),
     monotonicMs: () => (this.queue.now += READING_MS),
   };
+  readonly clock: Clock = {
+    ...this.unskippedClock,
+    wallMs: () => this.unskippedClock.wallMs() + this.skippedMs,
+    suspendedMs: () => this.skippedMs,
+  };
+  private skippedMs = 0;
   private readonly processes: SimulatedProcess[] = [];
   private readonly byName = new Map<string, SimulatedProcess>();
   private failure: Error | null = null;
@@ -77,6 +84,11 @@ export class Simulation {
     this.processes.push(process);
     this.byName.set(process.name, process);
     return process;
+  }
+
+  /** Lets time pass without an event. A process that runs meanwhile finds that its machine was suspended. */
+  skip(ms: number): void {
+    this.skippedMs += ms;
   }
 
   /** Returns a random number from 0 up to `max`. */

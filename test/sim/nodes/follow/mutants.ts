@@ -12,6 +12,9 @@ export const FOLLOW_MUTANTS = {
   'read-does-not-wait-for-a-pass': [{ file: RUN, find: 'await pass.ended', replace: 'null' }],
   'greatest-lane-tells-the-time': [{ file: TIME, find: '1 + Math.min(', replace: '1 + Math.max(' }],
   'open-transaction-holds-no-time': [{ file: TIME, find: '.written < next', replace: '.stable < next' }],
+  'own-clock-tells-the-time': [
+    { file: 'libs/kernel/src/clock.js', find: 'clock.medianMs?.() ?? ownMs', replace: 'ownMs' },
+  ],
 } as const satisfies Record<string, readonly Replacement[]>;
 
 /** The fault that reveals each mutant. */
@@ -22,4 +25,5 @@ export const FAULT_OF: Record<keyof typeof FOLLOW_MUTANTS, string> = {
   'read-does-not-wait-for-a-pass': 'slow partition',
   'greatest-lane-tells-the-time': 'open transaction',
   'open-transaction-holds-no-time': 'open transaction',
+  'own-clock-tells-the-time': 'wrong clock',
 };

@@ -7,6 +7,7 @@ import { FOLDER, SeededCluster } from '../seeded-cluster.js';
 import type { SeededNode } from '../seeded-node.js';
 import { SeededSite } from '../seeded-site.js';
 import { Simulation } from '../simulation.js';
+import { wrongClockOn } from '../wrong-clock.js';
 import { FOLLOW, SITE_VIEWS, Site, USERS } from './site.js';
 import { TeamPartition } from './team-kafka.js';
 
@@ -57,6 +58,7 @@ const NODE_FAULTS: Faults = {
     await site.cluster.ready([victim]);
   },
   'moved leaders': async (site) => (await victimOf(site)).handOver(),
+  'wrong clock': async (site) => wrongClockOn(site.cluster, await victimOf(site)),
   /** Kafka still has what the backup lacks. */
   'restored cluster': async (site) => {
     const { cluster } = site;

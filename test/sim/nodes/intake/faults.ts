@@ -5,6 +5,7 @@ import { randomBelow } from '#kernel';
 import { FOLDER } from '../seeded-cluster.js';
 import type { SeededNode } from '../seeded-node.js';
 import { SeededSite } from '../seeded-site.js';
+import { wrongClockOn } from '../wrong-clock.js';
 import type { Scene } from './scene.js';
 
 export type Fault = (scene: Scene) => Promise<unknown> | void;
@@ -100,6 +101,7 @@ export const NODE_FAULTS: Readonly<Record<string, Fault>> = {
     await scene.cluster.ready([victim]);
   },
   'moved leaders': (scene) => victimOf(scene).handOver(),
+  'wrong clock': (scene) => wrongClockOn(scene.cluster, victimOf(scene)),
   'slow disk': async (scene) => {
     const { faults } = scene.simulation.pick(scene.running).disk;
     const { latencyMsMax } = faults;

@@ -4,6 +4,7 @@ import type { LifeOptions } from '../run.js';
 import { SeededCluster } from '../seeded-cluster.js';
 import type { SeededNode } from '../seeded-node.js';
 import { Simulation } from '../simulation.js';
+import { wrongClockOn } from '../wrong-clock.js';
 import { KINDS } from './naive-folds.js';
 import { PARTITIONS, Plant, type Design } from './plant.js';
 
@@ -42,6 +43,7 @@ const NODE_FAULTS: Faults = {
   'kill of all': (plant) => restart(plant, plant.running, 'SIGKILL'),
   restart: async (plant) => restart(plant, [await leaderOf(plant)], 'SIGTERM'),
   'moved leaders': async (plant) => (await leaderOf(plant)).handOver(),
+  'wrong clock': async (plant) => wrongClockOn(plant.cluster, await leaderOf(plant)),
 };
 
 const KAFKA_FAULTS: Faults = {
