@@ -33,7 +33,7 @@ import { ERROR_CODES } from '#kernel';
 export type Json = Readonly<Record<string, unknown>>;
 
 const writeOutcome =
-  'For writes. rejected: the write did not and will not take effect; unknown: it may have or still may, so retry with the same Idempotency-Key';
+  'For writes. rejected: the write did not and will not take effect; unknown: it may have or still may, so retry with the same Idempotency-Key within five minutes';
 const inputValue =
   'A string is stored as UTF-8; null deletes the key; any other JSON is stored as compact text with content-type application/json. ' +
   'Numbers are doubles: to keep every digit, send the JSON as a string, with that content-type in headers';
