@@ -11,8 +11,8 @@ import { REPLICA_LIMITS, type ReplicaLimits } from './replica-limits.js';
 import { SESSION_LIMITS } from '../log-state/session-table.js';
 
 /** The state after batches of one record each up to the offset. */
-const stateAt = (offset: number): LogState => {
-  const state = LogState.initial([asNodeId(1)]);
+const stateAt = (offset: number, sessions = SESSION_LIMITS): LogState => {
+  const state = LogState.initial([asNodeId(1)], sessions);
   for (let at = 1; at <= offset; at++) foldRun(state, batchAt(at), asOffset(offset));
   return state;
 };
@@ -57,7 +57,7 @@ const start = (lastOffset: number, limits: Partial<ReplicaLimits> = {}) => {
     host: { limits: { ...REPLICA_LIMITS, ...limits } },
     core: { step: noop },
     counters: new GroupCounters(),
-    state: stateAt(lastOffset),
+    state: stateAt(lastOffset, limits.sessions),
     readableOffset: asOffset(lastOffset),
     reads: { stableOffset: asOffset(lastOffset) },
     failure: null,
