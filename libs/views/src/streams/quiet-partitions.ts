@@ -16,20 +16,23 @@ export interface Arrival {
   /** The least and the greatest timestamp. */
   readonly earliest: number;
   readonly latest: number;
+  /** Set if all timestamps come from wrong clocks. The events then count as punctual, unless there are others to go by. */
+  readonly isWrong?: true;
 }
 
-/** Returns the times of an arrival. Timestamps of wrong clocks say nothing, so events that have only such ones count as punctual. */
+/** Returns the times of an arrival. Timestamps of wrong clocks say nothing. */
 export const spanOf = (
   timestamps: readonly number[],
   logTime: number,
-): Pick<Arrival, 'logTime' | 'earliest' | 'latest'> => {
+): Pick<Arrival, 'logTime' | 'earliest' | 'latest' | 'isWrong'> => {
   let [earliest, latest] = [logTime, -1];
   for (const timestamp of timestamps) {
     if (timestamp < 0 || timestamp > logTime + AHEAD_MS_MAX) continue;
     earliest = Math.min(earliest, timestamp);
     latest = Math.max(latest, timestamp);
   }
-  return { logTime, earliest, latest: latest < 0 ? logTime : Math.min(latest, logTime) };
+  if (latest < 0) return { logTime, earliest, latest: logTime, isWrong: true };
+  return { logTime, earliest, latest: Math.min(latest, logTime) };
 };
 
 export interface ChainActivity {
@@ -63,7 +66,10 @@ const lagsOf = (arrivals: readonly Arrival[]): number[] => {
  * - a time: the partition follows the others to there, because they have paused or keep a steady distance from the clock.
  * - 0: an import is under way, and may still come to this partition.
  */
-export const presentOfQuiet = ({ arrivals, now, healthySince, delayMs, quietMs }: ChainActivity): number | 'live' => {
+export const presentOfQuiet = (activity: ChainActivity): number | 'live' => {
+  const { now, healthySince, delayMs, quietMs } = activity;
+  const believed = activity.arrivals.filter(({ isWrong }) => !isWrong);
+  const arrivals = believed.length > 0 ? believed : activity.arrivals;
   const lastAt = greatest(arrivals.map(({ logTime }) => logTime));
   const quietForMs = now - Math.max(lastAt, healthySince) - delayMs;
   const isNew = ({ logTime }: Arrival): boolean => logTime === lastAt || now - logTime < delayMs + OLD_MS;

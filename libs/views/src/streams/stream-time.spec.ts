@@ -64,6 +64,13 @@ describe.each([
     expect(run(chain, ...old, after(MINUTE))).toMatchObject({ values: [{ n: 4 }], note: { lateEvents: 0 } });
   });
 
+  test('a device with the clock of next year does not end an import that goes on for long', () => {
+    const imported = Array.from({ length: 30 }, (_, i) => [LAST_WEEK + i * MINUTE, after(SECOND)]).flat();
+    const steps = imported.toSpliced(4, 0, NOW + 365 * DAY, after(SECOND));
+    const { values, note } = run(source.sessions(2 * MINUTE, n), ...steps, after(HOUR));
+    expect([values.map((session) => session.n), note.lateEvents]).toEqual([[31], 1]);
+  });
+
   test('a timestamp of next year does not end a history', () => {
     const { values } = run(source.sessions(HOUR, n), old[1], NOW + 365 * DAY, old[2], old[3], after(MINUTE));
     expect(values.map(({ start, n: events }) => [start, events])).toEqual([

@@ -46,7 +46,7 @@ export class TestTime {
     const keptMs = 2 * (this.chainDelayMsOf(topic) + OLD_MS);
     const kept = (this.appended.get(topic) ?? []).filter((each) => logTime - each.logTime < keptMs);
     const same = kept.at(-1)?.logTime === logTime ? kept.pop()! : null;
-    const span = spanOf(same === null ? [timestamp] : [same.earliest, same.latest, timestamp], logTime);
+    const span = spanOf(same === null || same.isWrong ? [timestamp] : [same.earliest, same.latest, timestamp], logTime);
     this.appended.set(topic, [...kept, { partition: topic, delayMs: this.graph.delayMsOf(topic), ...span }]);
   }
 
