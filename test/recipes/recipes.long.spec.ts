@@ -11,7 +11,7 @@ const RECIPES = Object.keys(SQL) as Recipe[];
 const writes = shopWrites(Number(process.env['SIM_SEED'] ?? 1), OPENING, OPENING + 2 * HOUR_MS);
 
 test('the test on the page passes with its first example', () => {
-  expect.assertions(4);
+  expect.assertions(5);
   runPage();
 });
 
