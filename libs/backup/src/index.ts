@@ -1,6 +1,7 @@
 export { withLog, type Site } from './founding/found-cluster.js';
 export { restoreBackup, type RestoreResult } from './founding/restore.js';
 export { salvageDirectory } from './founding/salvage.js';
+export type { ResetReport } from './founding/time-reset.js';
 export type { Survey, SurveyedPartition } from './founding/survey.js';
 export { takeBackup, type BackupResult } from './taking/backup.js';
 export { SourceConnection, type BackupSource } from './taking/source.js';

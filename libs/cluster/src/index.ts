@@ -22,4 +22,4 @@ export { regionsOf } from './regions.js';
 export { MEMORY_USED_MAX, ViewMemory, isDiskNearlyFull, mostToFree } from './room.js';
 export { successionRecords } from './succession.js';
 export { takeoverCheck } from './takeover.js';
-export type { TopicSpec } from './topics.js';
+export { recordOfTopic, type TopicSpec } from './topics.js';

@@ -37,6 +37,7 @@ export * from './returning-callers.js';
 export * from './rng.js';
 export * from './running-time.js';
 export * from './stop-while-starting.js';
+export * from './time-reset.js';
 export * from './time-text.js';
 export * from './compaction.js';
 export * from './topic-configs.js';

@@ -35,6 +35,7 @@ export { answerBytesOf, isCutShort } from './state/answer-bytes.js';
 export type * from './state/entries.js';
 export { assertHasValue, withoutHugeValue } from './state/omitted-value.js';
 export { RESULTS_BYTES_MAX, RESULTS_MAX, RESULT_AWAITED_MS } from './state/result-ring.js';
+export { retimeState } from './state/retimed-state.js';
 export { ViewState, blocksOf } from './state/view-state.js';
 export {
   BUILT_IN_COMMANDS,

@@ -73,6 +73,7 @@ export { timeWarningsOf } from './streams/time-warnings.js';
 export { NO_TIME, timeOfRecord } from './streams/record-times.js';
 export type { StreamClock } from './streams/stream-clock.js';
 export type { StreamGraph } from './streams/stream-graph.js';
+export * from './streams/retimed-projection.js';
 export { STATE_SIZES } from './streams/state-table.js';
 export { LATE_RECENT_MS, lateAheadMsOf, lateDelayOf } from './streams/late-delays.js';
 export { LATE_EVENTS_MAX, lateEntriesOf } from './streams/late-list.js';

@@ -28,6 +28,11 @@ interface DirectoryOptions {
   readonly catalogUrl?: string;
 }
 
+interface RestoreFlags extends DirectoryOptions {
+  readonly until?: string;
+  readonly resetTime?: boolean;
+}
+
 /** Adds the options that name a node's data, as `tideline start` has them. */
 const withDirectory = (command: Command, purpose: string): Command =>
   command
@@ -79,13 +84,17 @@ in use or not empty are refused. tideline.yaml is not read. The command warns if
 TIDELINE_MEMORY_MAX or this machine's default; it cannot know the size of derived views, or of projections of
 whole logs. With --until, groups' offsets may go back two seconds further. Partitions that are not of the
 wanted time or may have torn transactions are named (deviations with --json), and so are offsets that were
-damaged during the backup (losses). The exit code is still 0.`,
+damaged during the backup (losses). The exit code is still 0.
+
+--reset-time is for a cluster whose log time is ahead, because it once ran with a wrong clock. Check this
+machine's clock first, and take the backup with this version after the applications have stopped: it then has the
+states of the streams. The command needs memory for two copies of a partition's view, and says what it has
+changed (timeReset with --json). If log time is not ahead, the option changes nothing.`,
     )
     .argument('<folder>')
     .option('--until <time>', 'restore the state at this time, such as 2026-03-01T09:00Z or "2h ago"')
-    .action((folder: string, options: DirectoryOptions & { until?: string }, command: Command) =>
-      restore(command, resolve(folder), options),
-    );
+    .option('--reset-time', "set log time back to this machine's clock, if a wrong clock has left it ahead")
+    .action((folder: string, options: RestoreFlags, command: Command) => restore(command, resolve(folder), options));
 
   withDirectory(program.command('salvage'), 'the data directory of a stopped node')
     .description("make one node's data directory a new cluster, offline, when most disks are lost for good")
@@ -150,11 +159,7 @@ const backUp = async (command: Command, root: string): Promise<void> => {
     );
 };
 
-const restore = async (
-  command: Command,
-  root: string,
-  options: DirectoryOptions & { until?: string },
-): Promise<void> => {
+const restore = async (command: Command, root: string, options: RestoreFlags): Promise<void> => {
   const format = formatOf(command);
   const until = options.until === undefined ? null : timeOption('--until', options.until);
   const [{ restoreBackup }, { makeJoinSecret, machineMemory, viewBytesMaxOf }] = await Promise.all([
@@ -162,7 +167,13 @@ const restore = async (
     import('#platform'),
   ]);
   const site = await siteOf(options);
-  const { hasJoinSecret, ...result } = await restoreBackup({ ...site, root, until, progress: startProgress });
+  const { hasJoinSecret, ...result } = await restoreBackup({
+    ...site,
+    root,
+    until,
+    resetsTime: options.resetTime === true,
+    progress: startProgress,
+  });
   const secretFile = join(site.dataDir, 'join-secret');
   if (hasJoinSecret && !existsSync(secretFile)) makeJoinSecret(secretFile);
   const { clusterId, node, time, topics, notes, deviations, losses, bytes, viewSourceBytes } = result;
@@ -187,6 +198,9 @@ const restore = async (
   console.log(
     `it holds the whole cluster: ${sizeText(bytes)} on disk, and in memory the views of ${sizeText(viewSourceBytes)} of snapshots and logs`,
   );
+  if (result.timeReset !== null) console.log(`its log time is set back to ${timeText(result.timeReset.present)}`);
+  else if (options.resetTime)
+    console.log("its log time is not ahead of this machine's clock, so --reset-time has changed nothing");
   console.log(nextSteps(site.dataDir));
 };
 

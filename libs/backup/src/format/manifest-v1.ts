@@ -86,7 +86,14 @@ export interface BackedUpLog {
   readonly snapshots: readonly SnapshotFile[];
   /** The entries that were removed before their views' snapshots. A view archives later ones again as it applies the log. */
   readonly archive: readonly ArchiveFile[];
+  /**
+   * The projections and streams as of the log's end. A run saves them only while log time is ahead, for a restore that sets it back. Every
+   * other restore ignores them, and so does a program that does not know the field.
+   */
+  readonly atEnd?: ViewFiles | undefined;
 }
+
+export type ViewFiles = Pick<BackedUpLog, 'snapshots' | 'archive'>;
 
 export interface ManifestV1 {
   /** The version of the program that wrote it. */
@@ -100,11 +107,12 @@ export interface ManifestV1 {
   readonly logs: readonly BackedUpLog[];
 }
 
-export const filesOf = ({ base, batches, snapshots, archive }: BackedUpLog): BackupFile[] => [
+export const filesOf = ({ base, batches, snapshots, archive, atEnd }: BackedUpLog): BackupFile[] => [
   ...(base === null ? [] : [base]),
   ...batches,
   ...snapshots,
   ...archive,
+  ...(atEnd === undefined ? [] : [...atEnd.snapshots, ...atEnd.archive]),
 ];
 
 /** The offset up to which the files have the log. */
@@ -147,7 +155,8 @@ export const readManifestUpTo = (
   if (manifest.level > THIS_PROGRAM.level)
     throw otherVersion(`the cluster of the backup ${root}`, manifest.level, THIS_PROGRAM.level);
   // These names become paths, which must stay within the backup and the data directory.
-  const names = [manifest.clusterId, ...manifest.logs.flatMap(({ snapshots }) => snapshots.map(({ view }) => view))];
+  const snapshots = manifest.logs.flatMap((log) => [...log.snapshots, ...(log.atEnd?.snapshots ?? [])]);
+  const names = [manifest.clusterId, ...snapshots.map(({ view }) => view)];
   const isContained =
     manifest.logs.flatMap(filesOf).every((file) => FILE_PATH.test(file.path)) &&
     names.every((name) => !/[/\\]/.test(name));

@@ -1,5 +1,5 @@
 import type { TopicEntry } from '#cluster';
-import { META_GROUP, type GroupId } from '#kernel';
+import { META_GROUP, type GroupId, type PartitionId } from '#kernel';
 import { ancestorsPastFence } from '../format/inherited-views.js';
 import { rangesWithin } from '../format/lost-offsets.js';
 import { endOffsetOf, type BackedUpLog } from '../format/manifest-v1.js';
@@ -35,6 +35,12 @@ export interface PlannedLog {
   /** The log time after which batches are left out. */
   readonly until: number;
   readonly deviation: Deviation | null;
+}
+
+export interface PlannedPartition extends PlannedLog {
+  readonly topic: TopicEntry;
+  readonly topicId: string;
+  readonly partition: PartitionId;
 }
 
 const DELETED = 'it was deleted before the next backup';

@@ -1,9 +1,8 @@
-import { scopeOf, type Catalog, type LegacyPlace, type LegacyRow } from '#catalog';
+import { scopeOf, type Catalog } from '#catalog';
 import { ClusterMetadata, type TopicEntry } from '#cluster';
 import { topicIdOf } from '#command-log';
 import {
   GROUPS_TOPIC,
-  LEVEL_OF,
   TidelineError,
   asNodeId,
   isReservedName,
@@ -11,57 +10,48 @@ import {
   nodeOfCopy,
   type GroupId,
   type NodeId,
-  type PartitionId,
 } from '#kernel';
 import { LOG_TIME_LEAD_MS, configurationOf } from '#replica';
-import {
-  NO_ARCHIVE,
-  archiveNameOf,
-  readSummary,
-  snapshotFolderOf,
-  snapshotPathOf,
-  snapshotsDirectoryOf,
-  writeNote,
-} from '#snapshots';
-import {
-  UNFINISHED_FILE,
-  createDistinctPath,
-  createPath,
-  namesWithoutStrays,
-  openDataDirectory,
-  removeTree,
-} from '#storage';
+import { archiveNameOf } from '#snapshots';
+import { UNFINISHED_FILE, createPath, namesWithoutStrays, openDataDirectory, removeTree } from '#storage';
 import { batchFirstOffset, batchIsControl, batchLogTime } from '#wire';
-import { decodeArchived } from '../format/archive-file-v1.js';
-import { checkFile, itemsOf, piecesOf, readWhole, writePieces, type BackupFolder } from '../format/backup-files.js';
+import { checkFile, itemsOf, readWhole, type BackupFolder } from '../format/backup-files.js';
 import { NO_PROGRESS, forEachAtOnce, overlapping, withByteProgress, type StartProgress } from '../format/long-work.js';
 import { partitionLossesOf, rangesWithin, type PartitionLoss } from '../format/lost-offsets.js';
-import {
-  bytesOf,
-  filesOf,
-  listRunFolders,
-  listRuns,
-  type BackedUpLog,
-  type LogFile,
-  type SnapshotFile,
-} from '../format/manifest-v1.js';
+import { bytesOf, filesOf, listRunFolders, listRuns, type BackedUpLog, type LogFile } from '../format/manifest-v1.js';
 import { readManifest, type Manifest } from '../format/manifest-v2.js';
+import { isAhead } from '../format/time-ahead.js';
 import { foundCluster, levelOf, markUnfinished, unfinishedCommand, withLog, type Site } from './found-cluster.js';
-import { RestorePlan, completedBy, timeText, type Deviation, type PlannedLog } from './restore-plan.js';
+import { cutLaterOffsets, laterGroupsNote } from './later-offsets.js';
+import {
+  RestorePlan,
+  completedBy,
+  timeText,
+  type Deviation,
+  type PlannedLog,
+  type PlannedPartition,
+} from './restore-plan.js';
 import { isUnpublishedFence } from './split-logs.js';
+import { aheadNote, resetNotes } from './time-notes.js';
+import { resetLogTime, type ResetReport } from './time-reset.js';
 import { TransactionCut, decisionOf } from './transaction-cut.js';
+import { ViewWriter, piecesOfSnapshot, placeOf, type ViewHost } from './view-writer.js';
 
 const LOGS_AT_ONCE = 4;
 /** An upper bound of the difference between the log times of two partitions, even just after their leaders have changed. */
 const SKEW_MS_MAX = 2 * LOG_TIME_LEAD_MS;
 /** Names that a data directory may have and still count as empty. */
 const HARMLESS_NAMES = ['lock', 'lock.sqlite', 'join-secret'];
+/** The folder of the data directory that has the logs with their old times, until a reset of log time has copied them. */
+const OLD_LOGS_FOLDER = 'before-reset';
 
 export interface RestoreOptions extends Site {
   /** The folder of the backup. */
   readonly root: string;
   /** The time whose state is wanted, in ms since 1970; null: that of the last run. */
   readonly until: number | null;
+  /** True sets log time back to this machine's clock, if it is ahead. */
+  readonly resetsTime?: boolean;
   /** Opens the catalog that the node will use. It is called once the directory is known to be empty. */
   readonly openCatalog: () => Promise<Catalog>;
   readonly progress?: StartProgress;
@@ -82,12 +72,8 @@ export interface RestoreResult {
   /** The partitions that lack records which were damaged at the time of the backup. */
   readonly losses: readonly PartitionLoss[];
   readonly notes: readonly string[];
-}
-
-interface PlannedPartition extends PlannedLog {
-  readonly topic: TopicEntry;
-  readonly topicId: string;
-  readonly partition: PartitionId;
+  /** Null unless log time was set back. */
+  readonly timeReset: ResetReport | null;
 }
 
 /** One reading of a log's files. Only the first has these. */
@@ -175,6 +161,10 @@ class Restore {
   private readonly cut: TransactionCut;
   /** The last offset of each log that is written. */
   private readonly ends = new Map<GroupId, number>();
+  /** The latest log time of all that is restored. */
+  private readonly latestTime: number;
+  private readonly resetsTime: boolean;
+  private timeReset: ResetReport | null = null;
 
   private constructor(
     private readonly options: RestoreOptions,
@@ -185,7 +175,7 @@ class Restore {
   ) {
     this.node = asNodeId(lastNode + 1);
     this.cut = new TransactionCut(options, plan.until - SKEW_MS_MAX);
-    this.partitions = [...metadata.topics.values()].flatMap((topic) =>
+    const planned = [...metadata.topics.values()].flatMap((topic) =>
       plan.logsOf(topic).map((log, partition) => ({
         ...log,
         topic,
@@ -193,6 +183,24 @@ class Restore {
         partition: asPartitionId(partition),
       })),
     );
+    this.latestTime = planned.reduce((most, { until }) => Math.max(most, until), plan.until);
+    const wallMs = options.clock.wallMs();
+    this.resetsTime = options.resetsTime === true && isAhead(this.latestTime, wallMs);
+    if (!this.resetsTime && isAhead(this.latestTime, wallMs)) this.notes.push(aheadNote(this.latestTime - wallMs));
+    this.partitions = planned.map((log) => {
+      const needsEnd = this.resetsTime && log.deviation === null && plan.isAtEndOfRun(log.files);
+      return needsEnd ? log : { ...log, files: { ...log.files, atEnd: undefined } };
+    });
+  }
+
+  private get host(): ViewHost {
+    return { site: this.options, node: this.node, level: levelOf(this.metadata) };
+  }
+
+  /** The directory into which the logs of the backup are written. */
+  private get logSite(): Site {
+    const { options } = this;
+    return this.resetsTime ? { ...options, dataDir: `${options.dataDir}/${OLD_LOGS_FOLDER}` } : options;
   }
 
   /** Reads the metadata as of the time, which says what logs there are. */
@@ -245,6 +253,7 @@ class Restore {
     const viewSourceBytes = partitions.reduce((sum, partition) => sum + viewSourceBytesOf(partition), 0);
     return {
       node,
+      timeReset: this.timeReset,
       time: plan.until,
       topics,
       viewSourceBytes,
@@ -270,7 +279,7 @@ class Restore {
       const isUsed =
         (await owners.isClaimed(scopeOf(view))) ||
         (await archive.query({ view, limit: 1 })).entries.length > 0 ||
-        (await legacySnapshots.list(this.placeOf(partition, partition.topic.name))).length > 0;
+        (await legacySnapshots.list(placeOf(this.host, partition, partition.topic.name))).length > 0;
       if (isUsed)
         throw new TidelineError(
           'bad-option',
@@ -284,18 +293,33 @@ class Restore {
     const { options, node, metadata, plan } = this;
     // A directory gets its node.meta before its first log.
     openDataDirectory({ ...options, directory: options.dataDir, isLockedByFounder: true }).close();
+    createPath(options.fs, this.logSite.dataDir);
     await this.writeLog({ files: plan.metadata, until: plan.until }, { onRead: onWritten });
     this.firstDropped = Infinity;
     await this.writePartitions(onWritten);
+    await this.cutLaterOffsets();
+    const views = new ViewWriter(this.host, catalog, this.notes);
+    if (this.resetsTime) {
+      const { host, logSite: oldSite, partitions, latestTime } = this;
+      this.timeReset = await resetLogTime({
+        host,
+        oldSite,
+        metadata,
+        metadataFiles: plan.metadata,
+        partitions,
+        latestTime,
+        views,
+      });
+      this.notes.push(...resetNotes(this.timeReset));
+      removeTree(options.fs, oldSite.dataDir);
+    }
     for (const partition of this.partitions) {
-      for (const file of partition.files.snapshots) await this.writeSnapshot(partition, file, catalog);
-      await this.writeArchive(partition, catalog);
-      onWritten(bytesOf([...partition.files.snapshots, ...partition.files.archive]));
+      if (!this.resetsTime) await this.copyViews(partition, views);
+      onWritten(bytesOf(filesOf({ ...partition.files, base: null, batches: [] })));
     }
     const copies = new Map(this.partitions.map(({ files }) => [files.group, node]));
     const offset = this.logs.reduce((most, { batches }) => Math.max(most, batches.at(-1)?.lastOffset ?? 0), 0);
-    const logTime = this.partitions.reduce((most, { until }) => Math.max(most, until), plan.until);
-    const latest = { logTime, offset };
+    const latest = { logTime: this.timeReset?.present ?? this.latestTime, offset };
     return foundCluster(options, {
       clusterId: this.manifest.clusterId,
       node,
@@ -304,6 +328,28 @@ class Restore {
       latest,
       commits: this.cut.owed,
     });
+  }
+
+  /** The groups' log is short, so a backup often has only a later state of it. */
+  private async cutLaterOffsets(): Promise<void> {
+    const { options, plan, partitions, metadata } = this;
+    const groups = partitions.find(({ topic }) => topic.name === GROUPS_TOPIC);
+    if (groups === undefined || groups.until <= plan.until) return;
+    const ends = new Map(
+      partitions.map((each) => [`${each.topicId}/${each.partition}`, this.ends.get(each.files.group)!]),
+    );
+    const later = await withLog(this.logSite, { group: groups.files.group, name: this.node }, async (log) => {
+      const names = await cutLaterOffsets(log, { folder: options, groups, ends, until: plan.until });
+      await log.commit(levelOf(metadata));
+      return names;
+    });
+    if (later.length > 0) this.notes.push(laterGroupsNote(later, plan.until));
+  }
+
+  private async copyViews(partition: PlannedPartition, views: ViewWriter): Promise<void> {
+    const { snapshots, archive } = partition.files;
+    for (const file of snapshots) await views.writeSnapshot(partition, file, piecesOfSnapshot(this.options, file));
+    for (const file of archive) await views.copyArchive(partition, file);
   }
 
   /** The end of the groups depends on what the other logs leave out, and the ends of logs with transactions depend on the groups. */
@@ -371,7 +417,7 @@ class Restore {
     { onRead, mustWait }: LogPass,
   ): Promise<number> {
     const { options, cut } = this;
-    return withLog(options, { group: files.group, name: this.node }, async (log) => {
+    return withLog(this.logSite, { group: files.group, name: this.node }, async (log) => {
       if (files.base !== null && log.lastOffset === 0) await log.install(readWhole(options, files.base));
       const { lastOffset: writtenOffset } = log;
       const replaced = cut.replacerFor(files);
@@ -404,46 +450,5 @@ class Restore {
     this.cut.noteDropped(files, batch);
     if (!batchIsControl(batch) || decisionOf(batch) > 0)
       this.firstDropped = Math.min(this.firstDropped, batchLogTime(batch));
-  }
-
-  private placeOf({ topicId, partition }: PlannedPartition, view: string): LegacyPlace {
-    const folder = snapshotFolderOf(snapshotsDirectoryOf(this.options.dataDir), { topicId, view, partition });
-    return { view, partition, host: `node ${this.node}`, folder };
-  }
-
-  private async writeSnapshot(planned: PlannedPartition, file: SnapshotFile, catalog: Catalog): Promise<void> {
-    const { options } = this;
-    const { view, offset, logTime, createdAt, hasArchive, snapshotBytes: bytes } = file;
-    const place = this.placeOf(planned, view);
-    const path = snapshotPathOf(place.folder, offset);
-    const note = { ...NO_ARCHIVE, createdAt, archivedUntil: hasArchive ? logTime : null };
-    createDistinctPath(options.fs, place.folder);
-    await writePieces(options.fs, path, piecesOf(options, { ...file, bytes }));
-    await writeNote(options.fs, path, note);
-    options.fs.syncDirectorySync(place.folder);
-    const progress = { host: place.host, offset, archivedUntil: logTime };
-    if (hasArchive)
-      await catalog.archive.noteProgress(archiveNameOf({ ...planned, view }), planned.partition, progress);
-    if (levelOf(this.metadata) >= LEVEL_OF.snapshotFolders) return;
-    // A backup of an earlier release gives a directory that this earlier release can run.
-    const row: LegacyRow = { ...readSummary(options.fs, { path, offset }), ...note, path, verified: true };
-    await catalog.legacySnapshots.replace(place, [row]);
-  }
-
-  private async writeArchive(
-    { topicId, partition, files }: PlannedPartition,
-    { archive }: Pick<Catalog, 'archive'>,
-  ): Promise<void> {
-    for (const file of files.archive) {
-      const view = archiveNameOf({ topicId, view: file.view });
-      for await (const items of itemsOf(this.options, file)) {
-        const entries = items.map((item) => ({ ...decodeArchived(Buffer.from(item)), view, partition }));
-        await archive.write(entries, (refused) =>
-          this.notes.push(
-            `the database refuses ${refused.length} archived entries of ${files.name}: ${refused[0].reason}`,
-          ),
-        );
-      }
-    }
   }
 }

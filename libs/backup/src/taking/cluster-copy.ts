@@ -5,6 +5,7 @@ import {
   META_GROUP,
   TidelineError,
   asLogTime,
+  isReservedName,
   isTidelineError,
   pause,
   type Clock,
@@ -21,6 +22,7 @@ import type { MendedPartition } from '../format/log-mender.js';
 import { partitionLossesOf, type PartitionLoss } from '../format/lost-offsets.js';
 import { bytesOf, endOffsetOf } from '../format/manifest-v1.js';
 import { emptyLog, unsavedIn, type Manifest, type UnsavedPartition } from '../format/manifest-v2.js';
+import { isAhead } from '../format/time-ahead.js';
 import { findCut } from './cut.js';
 import { LogCopy, type PartitionName } from './log-copy.js';
 import type { RunFolder } from './run-folder.js';
@@ -73,6 +75,7 @@ interface CopiedPartition extends PartitionName {
  *     4  the ends of the others    They are cut at one log time (cut.ts).
  *     5  the batches up to those ends
  *
+ * If log time is ahead of this machine's clock, snapshots of the projections and streams follow, and then steps 2 to 5 once more.
  * The copy is done after a pass in which no step has failed.
  */
 export class ClusterCopy {
@@ -91,7 +94,10 @@ export class ClusterCopy {
     private readonly last: Manifest | null,
   ) {
     this.copies = new Map(
-      last?.logs.map(({ savedAt: _savedAt, ...log }) => [log.group, new LogCopy(options.source, run, log)]),
+      last?.logs.map(({ savedAt: _savedAt, atEnd: _atEnd, ...log }) => [
+        log.group,
+        new LogCopy(options.source, run, log),
+      ]),
     );
     this.unsaved = new UnsavedLogs(last);
   }
@@ -130,6 +136,26 @@ export class ClusterCopy {
       async ({ copy }) => void (await source.logEnd({ group: copy.files.group })),
     );
     await this.copyStarts();
+    const time = await this.copyEnds(topicsBefore);
+    if (time === null || !isAhead(time, this.options.clock.wallMs())) return time;
+    // New snapshots let the cluster trim its logs. They come late, so that the run has what a restore of an earlier time needs.
+    await this.copyViewsAtEnd();
+    return this.copyEnds(topicsBefore);
+  }
+
+  /** A restore can do without these snapshots, and says what that costs. So a failure here leaves no partition out. */
+  private copyViewsAtEnd(): Promise<void> {
+    const partitions = this.partitions().filter(({ topic }) => !isReservedName(topic));
+    return this.forEach(VIEWS, partitions, (partition) =>
+      partition.copy.copyViewsAtEnd(partition).catch((error: unknown) => {
+        if (!isTidelineError(error) || error.code === 'storage-full') throw error;
+      }),
+    );
+  }
+
+  /** Does steps 2 to 5, and resolves like `pass`. */
+  private async copyEnds(topicsBefore: ReadonlyMap<string, TopicEntry>): Promise<LogTime | null> {
+    const { source } = this.options;
     const groupsEnds = new Map<GroupId, Offset>();
     let notBefore = (this.last?.time ?? 0) + 1;
     await this.forEach(

@@ -1,10 +1,18 @@
-import { TidelineError, asLogTime, isTidelineError, asOffset, type LogTime, type Offset } from '#kernel';
+import {
+  TidelineError,
+  asLogTime,
+  isTidelineError,
+  asOffset,
+  ownerOfPartials,
+  type LogTime,
+  type Offset,
+} from '#kernel';
 import { batchFirstOffset, batchLastOffset, forEachBatch, type OfferedSnapshot } from '#wire';
 import { encodeArchived } from '../format/archive-file-v1.js';
 import type { LogMender, MendedPartition } from '../format/log-mender.js';
 import { ownStartOf } from '../format/lost-offsets.js';
 import { endOffsetOf, headerCrcOf, type LogFile, type SnapshotFile } from '../format/manifest-v1.js';
-import { withLosses, type SavedLog } from '../format/manifest-v2.js';
+import { emptyLog, withLosses, type SavedLog } from '../format/manifest-v2.js';
 import { baseAtOwnStart, damagedEndOf, menderAfter } from './damaged-log.js';
 import type { RunFolder } from './run-folder.js';
 import type { BackupSource } from './source.js';
@@ -189,6 +197,20 @@ export class LogCopy {
     }
     const file = await this.run.write(this.files.group, 'archive', pages());
     this.files = { ...this.files, archive: [...this.files.archive, { ...file, view, logTime }] };
+  }
+
+  /** Saves the projections and streams of the partition as of its log's present end, beside any older snapshots. */
+  async copyViewsAtEnd(name: PartitionName): Promise<void> {
+    const { source, run, files } = this;
+    const { offset: from } = await source.logEnd({ group: files.group });
+    const atEnd = new LogCopy(source, run, emptyLog(files.group, files.name));
+    // A restore computes a topic's own view and partial aggregates by itself.
+    for (const offered of await source.offerSnapshots({ ...name, from }))
+      if (offered.view !== name.topic && ownerOfPartials(offered.view) === null)
+        await atEnd.copySnapshot(name, offered, () => undefined);
+    for (const file of atEnd.files.snapshots) if (file.hasArchive) await atEnd.copyArchive(name, file);
+    const { snapshots, archive } = atEnd.files;
+    this.files = { ...this.files, atEnd: { snapshots, archive } };
   }
 
   /**

@@ -33,6 +33,12 @@ export class Bookmarks {
     if (byWriter.size > BOOKMARKS_MAX) byWriter.delete(byWriter.keys().next().value!);
   }
 
+  /** Gives each bookmark's `time` a new value. */
+  retime(timeOf: (time: number) => number): void {
+    for (const [writer, bookmark] of this.byWriter)
+      this.byWriter.set(writer, { ...bookmark, time: timeOf(bookmark.time) });
+  }
+
   write(to: ByteWriter): void {
     to.u32(this.size);
     for (const [writer, { sequence, time, rank }] of this.byWriter) to.u64(writer).u32(sequence).u64(time).u64(rank);

@@ -52,6 +52,13 @@ export class EvictedProducers {
     }
   }
 
+  /** See `SessionTable.retime`. */
+  retime(timeOf: (time: number) => number): void {
+    for (const [id, producer] of this.producers)
+      this.producers.set(id, { ...producer, logTime: timeOf(producer.logTime) });
+    this.oldestUse = timeOf(this.oldestUse);
+  }
+
   encode(): Uint8Array {
     const writer = new ByteWriter(64).u32(this.producers.size);
     for (const [id, { high, lastSequence, logTime }] of this.producers)

@@ -93,6 +93,13 @@ export class IdempotencyKeys {
     }
   }
 
+  /** See `SessionTable.retime`. */
+  retime(timeOf: (time: number) => number): void {
+    for (const block of this.blocks)
+      for (let entry = block.first; entry < block.end; entry++)
+        writeU64(block.entries, entry * ENTRY_BYTES + 24, timeOf(block.logTimeAt(entry)));
+  }
+
   /** Serialises the keys without copying them: the pieces are views of the blocks. */
   encode(): readonly Uint8Array[] {
     const count = Buffer.alloc(4);

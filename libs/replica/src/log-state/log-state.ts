@@ -29,7 +29,9 @@ import {
   batchTerm,
   lostMsIn,
   TransactionTable,
+  retimedBookmarkTime,
   type FencePoint,
+  type RetimedLog,
 } from '#wire';
 import { SESSION_LIMITS, SessionTable, type SessionLimits } from './session-table.js';
 
@@ -92,6 +94,15 @@ export class LogState {
       this.split = { partitions: batchCounts(header).to, offset: this.lastOffset, logTime: this.logTime };
     else if (batchControlKind(header) === ControlKind.DeleteBefore)
       this.deletedBefore = asOffset(Math.max(this.deletedBefore, new ByteReader(batchControlPayload(header)).u64()));
+  }
+
+  /** Gives all times their values after a reset of log time (libs/kernel time-reset.ts). No running node calls it. */
+  retime(log: RetimedLog): void {
+    const { logTimeOf } = log.reset;
+    this.logTime = logTimeOf(this.logTime);
+    this.split &&= { ...this.split, logTime: logTimeOf(this.split.logTime) };
+    this.sessions.retime(logTimeOf);
+    this.sessions.bookmarks.retime((time) => retimedBookmarkTime(time, log));
   }
 
   /** Serialises the state, in pieces that later changes of the state do not affect. `level` is the cluster's. */

@@ -48,6 +48,12 @@ export class LostTime {
     while (outages.length > 0 && outages[0].endedAt <= logTime) outages.shift();
   }
 
+  /** See `SessionTable.retime`. An outage that has the leap of log time within it becomes shorter. */
+  retime(timeOf: (time: number) => number): void {
+    for (const [at, { endedAt, lostMs }] of this.outages.entries())
+      this.outages[at] = { endedAt: timeOf(endedAt), lostMs: timeOf(endedAt) - timeOf(endedAt - lostMs) };
+  }
+
   write(to: ByteWriter): void {
     to.u32(this.outages.length);
     for (const { endedAt, lostMs } of this.outages) to.u64(endedAt).u64(lostMs);

@@ -87,6 +87,11 @@ export class OfflineLog {
     return this.state.logTime;
   }
 
+  /** A copy of the state that stands for the trimmed part. */
+  get baseState(): LogState {
+    return LogState.decode(this.base.bytes);
+  }
+
   /** The log's last fence or birth. */
   get split(): LogState['split'] {
     return this.state.split;
@@ -173,25 +178,29 @@ export class OfflineLog {
   }
 
   /** Resolves with a run of batches that begins with the one which has this offset. */
-  runAt(from: Offset, bytesMax = READ_BYTES): Promise<Buffer> {
-    const { log } = this;
+  runAt(from: Offset, bytesMax = READ_BYTES, to = this.log.lastOffset): Promise<Buffer> {
     return new Promise((resolve, reject) => {
-      log.read({ from, to: log.lastOffset, bytesMax }, (error, batches) =>
-        error === null ? resolve(batches) : reject(error),
-      );
+      this.log.read({ from, to, bytesMax }, (error, batches) => (error === null ? resolve(batches) : reject(error)));
     });
   }
 
-  /** Yields all batches, in runs. */
-  async *read(): AsyncGenerator<Buffer> {
-    const { log } = this;
-    for (let from = asOffset(log.baseOffset + 1); from <= log.lastOffset;) {
-      const run = await this.runAt(from);
+  /** Yields the batches between two offsets, in runs. */
+  async *read(after = this.log.baseOffset, to = this.log.lastOffset): AsyncGenerator<Buffer> {
+    for (let from = asOffset(after + 1); from <= to;) {
+      const run = await this.runAt(from, READ_BYTES, to);
       yield run;
       forEachBatch(run, (at) => {
         from = asOffset(batchLastOffset(run, at) + 1);
       });
     }
+  }
+
+  /** Yields the batches after an offset as readers get them: without aborted records, and only up to the first open transaction. */
+  async *readStable(after: Offset): AsyncGenerator<Buffer> {
+    const { transactions } = this.state;
+    const end = transactions.stableOffset(this.lastOffset);
+    for await (const run of this.read(asOffset(Math.max(after, this.baseOffset)), end))
+      yield transactions.aborted.hiddenIn(run);
   }
 
   /** Commits the whole log, and saves a checkpoint so that a node opens it without reading it. `level` is the cluster's. */

@@ -292,6 +292,16 @@ export class SessionTable {
     }
   }
 
+  /** Gives all log times new values, which must keep their order. */
+  retime(timeOf: (time: number) => number): void {
+    for (const session of this.sessions.values()) {
+      session.logTime = timeOf(session.logTime);
+      session.batches = session.batches.map((facts) => facts && { ...facts, logTime: timeOf(facts.logTime) });
+    }
+    this.oldestUse = timeOf(this.oldestUse);
+    for (const part of [this.keys, this.evicted, this.lostTime]) part.retime(timeOf);
+  }
+
   /** Serialises the table, in pieces. */
   encode(): readonly Uint8Array[] {
     const writer = new ByteWriter(1024);
