@@ -191,7 +191,8 @@ export class MaterializerModule {
   static forRoot(parts: MaterializerModuleOptions): DynamicModule {
     const { views = [], viewFiles: files = null } = parts;
     const { options, machine, stop } = parts.platform;
-    const { scheduler, openCatalog: open = openCatalog } = machine;
+    const { scheduler, clock } = machine;
+    const open = machine.openCatalog ?? ((url: string) => openCatalog(url, clock));
     const unknownOptions = takeUnknownOptions();
     const others = declarationsAmong(views);
     const declarations = joinedDeclarations(others, files);
@@ -217,7 +218,7 @@ export class MaterializerModule {
           provide: CATALOG,
           useFactory: async () => {
             const report = (message: string): void => new Logger('Catalog').warn(message);
-            if (open === openCatalog) createCatalogFolder(parts.platform);
+            if (machine.openCatalog === undefined) createCatalogFolder(parts.platform);
             const hasData = machine.fs.existsSync(snapshotsDirectoryOf(options.dataDir));
             const catalog = await openOrAwait({ url: options.catalogUrl, open, hasData, scheduler, report });
             stop.at('logs', () => catalog.close());

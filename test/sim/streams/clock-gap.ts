@@ -11,10 +11,11 @@ const isLoading = ({ views }: Machine): boolean =>
   );
 
 /**
- * Heals a fault of the clocks that outlasts the other faults. A sole voter that starts with its clock ten minutes ahead stamps its partition
- * with that time. A state takes events in the order of their times, so it rightly holds that partition's events for ten minutes, until the
- * other partitions have got as far. Log time never goes back, so the other clocks skip the gap. No process restarts, since that could
- * hide a stream that is stuck. Several wrong clocks outvote a right one, and can leave such a gap however many voters there are.
+ * Heals a fault of the clocks that outlasts the other faults. A sole voter that starts with its clock ten minutes ahead, and hears no other
+ * node, stamps its partition with that time. A state takes events in the order of their times, so it rightly holds that partition's events for
+ * ten minutes, until the other partitions have got as far. Log time never goes back, so the other clocks skip the gap. No process restarts,
+ * since that could hide a stream that is stuck. Several wrong clocks outvote a right one, and can leave such a gap however many voters there
+ * are.
  *
  * If all clocks were set back, the log's time is ahead of the producers'. A stream that has not become live then rightly takes their events
  * for a load of old ones, and waits for its end. So those clocks are set right.

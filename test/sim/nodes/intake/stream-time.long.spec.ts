@@ -102,3 +102,17 @@ test(
     await compare();
   }),
 );
+
+test(
+  "windows and deduplication stay right after the only node's clock was an hour ahead",
+  onSeededNodes(async (cluster) => {
+    const { emit, compare } = await follow(cluster, 1);
+    await emit(MINUTE_MS / 2);
+    cluster.processes[0].clockAheadMs = 60 * MINUTE_MS;
+    // The windows that end meanwhile make the stream ask the intake for its time.
+    await emit(EVERY_MS);
+    cluster.processes[0].clockAheadMs = 0;
+    await emit(MINUTE_MS);
+    await compare();
+  }),
+);
