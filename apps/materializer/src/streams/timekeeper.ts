@@ -30,7 +30,7 @@ const STUCK = { minMs: 2, maxMs: 500 };
 const STUCK_READ = { minMs: 1, maxMs: 100 };
 /** An input that has not been asked for this long no longer counts as awaited. */
 const INPUT_KNOWN_MS = 5_000;
-/** A timer is looked at this often, since the wall clock may jump. */
+/** A timer is looked at this often, since log time may leap. */
 const SLEEP_MS_MAX = 5_000;
 /** The log times of partitions differ by less than this while all clocks are right. */
 const CLOCKS_APART_MS = 5_000;
@@ -222,11 +222,11 @@ export class Timekeeper implements StreamTime {
     const isAfterOutage = this.own !== NO_HOLDUP;
     if (!isAfterOutage && wanted - this.eventsFrom > CLOCKS_APART_MS)
       this.own = { ...NO_HOLDUP, reason: HOLDUPS.clocks(this.hosted.target.topic, wanted - this.eventsFrom) };
-    // A new leader's log time is ahead for a moment. After a handover, the stream goes by this host's clock meanwhile.
-    const wallTime = Math.min(logTimeNow(host.clock), barrier.time);
+    // A new leader's log time is ahead for a moment. After a handover, the stream goes by the clocks' median meanwhile.
+    const clockTime = Math.min(logTimeNow(host.clock), barrier.time);
     const { resumesAt = null, settings } = clock.rule ?? {};
-    const isResumed = resumesAt !== null && settings?.delayMs === 0 && resumesAt <= wallTime && isAfterOutage;
-    if (isResumed && clock.time < Math.min(wanted, wallTime)) await this.note('live', wallTime);
+    const isResumed = resumesAt !== null && settings?.delayMs === 0 && resumesAt <= clockTime && isAfterOutage;
+    if (isResumed && clock.time < Math.min(wanted, clockTime)) await this.note('live', clockTime);
     // Timers and waiting events run only when a batch comes.
     else if (stream.nextDue <= Math.min(wanted, clock.watermarkAt(this.eventsFrom))) await this.note('live');
   }
@@ -342,6 +342,16 @@ export class Timekeeper implements StreamTime {
     return null;
   }
 
+  /**
+   * Whether the marks move only as fast as a clock, and are far from the next event or timer. An input's log time is then behind the
+   * others', perhaps for hours, and a mark every few ms would only fill the log.
+   */
+  private awaitsClocks(markBefore: number): boolean {
+    const { clock, nextDue, waiting } = this.stream;
+    if (clock?.mode !== 'marks' || clock.mark === markBefore || clock.mark - markBefore > CLOCKS_APART_MS) return false;
+    return Math.min(nextDue, waiting.earliest) - clock.mark > CLOCKS_APART_MS && this.ownNeed() !== null;
+  }
+
   /** The first host does the work. The others stand by while the time moves. */
   private async work(): Promise<void> {
     const { hosted, host, stream } = this;
@@ -354,13 +364,15 @@ export class Timekeeper implements StreamTime {
       // A partition that is behind may find what it needs further on in its log.
       const isOwnTurn = hosted.backlog.isEmpty && host.clock.monotonicMs() - seenAtMs >= standbyMs;
       const everyMs = stream.waiting.events > 0 && this.declared.behindMs === 0 ? EVENTS_EVERY_MS : TIMERS_EVERY_MS;
+      const markBefore = stream.clock?.mark ?? 0;
       if (isOwnTurn) await this.advance({ wanted, isForRead: false });
       const isStuck = seen === progress();
       if (!isStuck) [seen, seenAtMs] = [progress(), host.clock.monotonicMs()];
       failures = isStuck && isOwnTurn ? failures + 1 : 0;
       const restMs = isOwnTurn || !hosted.backlog.isEmpty ? EVENTS_EVERY_MS : standbyMs / 4;
       const isForTimers = everyMs === TIMERS_EVERY_MS && this.ownNeed() !== null;
-      await pause(host.scheduler, Math.max(isForTimers ? everyMs : restMs, failures && retryDelayMs(failures, STUCK)));
+      const stuckMs = this.awaitsClocks(markBefore) ? STUCK.maxMs : failures && retryDelayMs(failures, STUCK);
+      await pause(host.scheduler, Math.max(isForTimers ? everyMs : restMs, stuckMs));
     }
     if (stream.clock?.mode === 'marks' && !stream.definition.isStateless) this.input = null;
     this.isWorking = false;
