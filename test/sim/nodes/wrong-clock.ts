@@ -4,8 +4,8 @@ import type { SeededNode } from './seeded-node.js';
 
 /** The least of these is beyond what the status reports, and beyond every time to live and window of the runs. */
 const ERRORS_MS = [30_000, 3_600_000, 365 * 86_400_000];
-/** The longer time lets the node's own, smoothed clock drift by more than a second. */
-const WRONG_MS = [2_000, 15_000];
+/** The longer time lets the node's own, smoothed clock drift by more than a second. It is the rarer one, since it costs more events. */
+const WRONG_MS = [2_000, 2_000, 12_000];
 /** This many nodes outvote one clock. */
 const NODES_MIN = 3;
 
