@@ -91,6 +91,30 @@ describe('an idempotency key', () => {
     expect(cluster.knows('a')).toBe(false);
   });
 
+  test('outlasts a suspension of the machine', () => {
+    const cluster = new Cluster();
+    cluster.knows('a');
+    const machine = cluster.elect();
+    const before = machine.group().state.logTime;
+    machine.suspendedMs += MONTH;
+    cluster.time.pass(2000);
+    expect(cluster.write('b').logTime).toBeGreaterThan(before + MONTH);
+    expect(cluster.knows('a')).toBe(true);
+  });
+
+  test('outlasts the time in which the disk is full', () => {
+    const cluster = new Cluster({ reserveBytes: 1024 * 1024 });
+    cluster.knows('a');
+    const { disk } = cluster.elect();
+    disk.faults.capacityBytes = disk.usedBytes + 100_000;
+    cluster.time.pass(6 * MINUTE);
+    expect(() => cluster.knows('a')).toThrow('full');
+    disk.faults.capacityBytes += 64 * 1024 * 1024;
+    cluster.time.pass(5000);
+    cluster.knows('b');
+    expect(cluster.knows('a')).toBe(true);
+  });
+
   test('outlasts the loss of the other voters, after which the last copy is revived', () => {
     const cluster = new Cluster({ nodes: 3 });
     cluster.knows('a');

@@ -73,6 +73,8 @@ export class ClusterMachine {
   wallOffsetMs = 0;
   /** Added to both of its clocks, as if the process had stood still for that long. */
   stoppedMs = 0;
+  /** Added to its wall clock, as if the machine had been suspended for that long. */
+  suspendedMs = 0;
   replica: ReplicaNode | null = null;
   readonly fatal: Error[] = [];
   /** Reports of its process about damage, in order. */
@@ -126,7 +128,8 @@ export class ClusterMachine {
       after: (delayMs, task) => time.after(delayMs, alive(task)),
     };
     const clock: Clock = {
-      wallMs: () => time.wallMs() + this.wallOffsetMs + this.stoppedMs,
+      wallMs: () => time.wallMs() + this.wallOffsetMs + this.stoppedMs + this.suspendedMs,
+      suspendedMs: () => this.suspendedMs,
       monotonicMs: () => time.monotonicMs() + this.stoppedMs,
     };
     const { reserveBytes = 0 } = options;
