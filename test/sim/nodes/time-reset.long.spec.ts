@@ -63,7 +63,7 @@ class Accident {
   }
 
   /** A program whose clock is as wrong as log time saves what every earlier release saves. */
-  async backUp({ clockAheadMs = 0, root = ROOT } = {}): Promise<void> {
+  async backUp({ clockAheadMs = 0, root = ROOT, unsaved = [] as readonly string[] } = {}): Promise<void> {
     const clock = { ...this.cluster.simulation.clock, wallMs: () => this.rightMs() + clockAheadMs };
     const time = { clock, scheduler: systemScheduler };
     const addresses = this.nodes.map(({ nativeAddress }) => nativeAddress);
@@ -72,9 +72,10 @@ class Accident {
       addresses,
       hasTls: false,
       credentials: null,
-      patienceMs: MINUTE,
+      patienceMs: 10_000,
     });
-    expect((await takeBackup({ ...time, fs: this.backup, root, source: connection.source })).unsaved).toEqual([]);
+    const result = await takeBackup({ ...time, fs: this.backup, root, source: connection.source });
+    expect(result.unsaved.map(({ name }) => name)).toEqual(unsaved);
     connection.close();
     expect(await verifyBackup({ fs: this.backup, root })).toMatchObject({ ok: true });
   }
@@ -396,6 +397,85 @@ for (const [leap, aheadMs] of Object.entries({
       expect(await accident.problems()).toEqual([]);
     }),
   );
+
+test(
+  'a reset keeps waiting events, large states, open windows and the states of a source that was split',
+  onSeededNodes(async (cluster) => {
+    const views = `
+      import { z } from 'zod';
+      import { count, events, topic } from 'tideline/views';
+      const log = (name, more) => topic(name, { events: { event: z.any() }, view: { kind: 'none' }, ...more });
+      const into = (chain, name) => chain.to(log(name), { name, version: 1 });
+      const [taps, beats] = [log('taps', { delayMs: 40_000 }), log('beats')];
+      export const copies = into(events(taps).fold({ initial: 0, on: (n, _, { emit }) => (emit(n), n + 1) }), 'copies');
+      export const firsts = into(events(beats).deduplicate(60_000, (id) => id), 'firsts');
+      export const windows = into(events(beats).finalWindows({ sizeMs: 2000 }, { n: count() }), 'windows');`;
+    const accident = new Accident(cluster, { views });
+    const send = async (topic: string, values: readonly number[], timestamp = Date.now()): Promise<void> => {
+      const client = await accident.connect();
+      await client.append(
+        topic,
+        values.map((value) => ({ key: 'k', type: 'event', value: `${value}`, timestamp })),
+      );
+      await client.close();
+    };
+    const ids = Array.from({ length: 300 }, (_, id) => id + 1);
+    await accident.start();
+    await pause(15_000);
+    for (const topic of ['taps', 'beats']) await send(topic, [0]);
+    await pause(MINUTE);
+    await cluster.tideline(accident.node, 'topic', 'alter', 'beats', '--partitions', '2', '--yes');
+    await accident.leap(YEAR, async () => {
+      await pause(10_000);
+      await send('beats', [0], Date.now() + YEAR);
+      await pause(5_000);
+    });
+    await send('beats', ids, Date.now() + YEAR);
+    await send('taps', [0, 0], Date.now() + YEAR);
+    await pause(5_000);
+    const firsts = await accident.values('firsts');
+    expect([firsts.length, await accident.values('copies')]).toEqual([ids.length + 2, [0]]);
+    await accident.backUp();
+
+    await accident.restore();
+    await send('beats', ids);
+    await pause(MINUTE);
+    expect(await accident.values('firsts')).toEqual(firsts);
+    expect(await accident.values('copies')).toEqual([0, 1, 2]);
+    expect(await accident.values('windows')).toMatchObject([1, 1, ids.length, ids.length].map((n) => ({ n })));
+    await send('beats', ids);
+    await pause(5_000);
+    expect(await accident.values('firsts')).toEqual([...firsts, ...ids]);
+    // The events that waited have kept the timestamps of the wrong clock.
+    expect(await accident.problems()).toEqual([expect.stringMatching(/^view-late-events.*stream\.copies.*ahead/)]);
+  }),
+);
+
+test(
+  'an incomplete backup is reset too, with the partition that an earlier run has saved before the leap',
+  onSeededNodes(async (cluster) => {
+    const accident = new Accident(cluster);
+    let client = await accident.start(3);
+    await client.createTopic('single', { copies: 1 });
+    await client.createTopic('compacted', { compact: true });
+    for (const topic of ['single', 'compacted']) await client.set(topic, 'lock', '1', { ttlMs: DAY });
+    await accident.backUp();
+    await accident.leap(YEAR);
+    client = await accident.connect();
+    for (const key of ['kept', 'deleted']) await client.set('compacted', key, '1');
+    await client.append('compacted', [{ key: 'deleted', value: null }]);
+    const holder = await cluster.leader('single');
+    await holder.stop();
+    accident.nodes = [accident.nodes.find((node) => node !== holder)!];
+    await accident.backUp({ unsaved: ['single/0'] });
+
+    const { deviations, timeReset } = await accident.restore();
+    expect(deviations).toMatchObject([{ name: 'single/0' }]);
+    expect(timeReset).toMatchObject({ earlierBackMs: 0, snapshotTopics: ['compacted'] });
+    expect([await accident.keys('single'), await accident.keys('compacted')]).toEqual([['lock'], ['kept']]);
+    expect((await accident.problems()).filter((problem) => /^(wrong-clock|view-)/.test(problem))).toEqual([]);
+  }),
+);
 
 const consume = async (accident: Accident, topic: string): Promise<string[]> => {
   const client = await accident.connect();

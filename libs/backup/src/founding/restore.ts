@@ -3,6 +3,7 @@ import { ClusterMetadata, type TopicEntry } from '#cluster';
 import { topicIdOf } from '#command-log';
 import {
   GROUPS_TOPIC,
+  LEVEL_OF,
   TidelineError,
   asNodeId,
   isReservedName,
@@ -40,6 +41,8 @@ import { ViewWriter, piecesOfSnapshot, placeOf, type ViewHost } from './view-wri
 const LOGS_AT_ONCE = 4;
 /** An upper bound of the difference between the log times of two partitions, even just after their leaders have changed. */
 const SKEW_MS_MAX = 2 * LOG_TIME_LEAD_MS;
+/** Releases before 0.7.0 deleted a consumer group that was empty for this long. */
+const FORMER_GROUP_TTL_MS = 7 * 86_400_000;
 /** Names that a data directory may have and still count as empty. */
 const HARMLESS_NAMES = ['lock', 'lock.sqlite', 'join-secret'];
 /** The folder of the data directory that has the logs with their old times, until a reset of log time has copied them. */
@@ -344,6 +347,10 @@ class Restore {
       return names;
     });
     if (later.length > 0) this.notes.push(laterGroupsNote(later, plan.until));
+    if (groups.until - plan.until >= FORMER_GROUP_TTL_MS && levelOf(metadata) < LEVEL_OF.groupUsers)
+      this.notes.push(
+        'a release before 0.7.0 may have forgotten consumer groups by then, and those start as new ones do',
+      );
   }
 
   private async copyViews(partition: PlannedPartition, views: ViewWriter): Promise<void> {

@@ -46,6 +46,13 @@ interface Twins<T> {
   readonly computed: T;
 }
 
+interface PartitionEnd {
+  /** The time of the last mark that streams have appended. */
+  readonly mark: number;
+  /** The backup's snapshots from the end of the log, as far as they fit its restored part. */
+  readonly snapshots: readonly SnapshotFile[];
+}
+
 const isStream = (view: string): boolean => view.startsWith(viewOfStream(''));
 
 /** Writes the snapshots and archives of one topic for a reset of log time, and decides whether its views need snapshots. */
@@ -68,7 +75,8 @@ export class TopicReset {
 
   async run(): Promise<void> {
     const { partitions, views, reset, topic, isRight } = this.parts;
-    const ends = await Promise.all(partitions.map((partition) => this.endOf(partition)));
+    const ends: PartitionEnd[] = [];
+    for (const partition of partitions) ends.push(await this.endOf(partition));
     for (const partition of partitions)
       for (const file of partition.files.archive) await views.copyArchive(partition, file, reset.logTimeOf);
     if (isRight && ends.every(({ mark }) => mark <= reset.present)) return this.copyAsItIs();
@@ -83,8 +91,7 @@ export class TopicReset {
     for (const [at, partition] of partitions.entries()) await this.resetProjections(partition, ends[at].snapshots);
   }
 
-  /** Returns the time of a partition's last mark, and the snapshots from its end that fit the restored part of its log. */
-  private endOf({ files }: PlannedPartition): Promise<{ readonly mark: number; readonly snapshots: SnapshotFile[] }> {
+  private endOf({ files }: PlannedPartition): Promise<PartitionEnd> {
     return this.parts.logs.with(files.group, async ({ bookmarks, baseOffset, lastOffset }) => ({
       mark: bookmarks.of(MARK_WRITER).time,
       snapshots: (files.atEnd?.snapshots ?? []).filter(({ offset }) => offset >= baseOffset && offset <= lastOffset),
