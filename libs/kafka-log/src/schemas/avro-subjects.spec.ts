@@ -51,6 +51,9 @@ test.each<[schema: unknown, key: string, hex: string | RegExp]>([
   [row({ id: ['null', 'int'] }), 'null', '00'],
   [row({ shop: 'string', id: 'int' }), '{"id":1,"shop":"a"}', '026102'],
   ['string', '\0\0\0\0\x01\x02a', '0261'],
+  ['long', '007', /the key is a number in another form/],
+  ['long', '7.0', /the key is a number in another form/],
+  ['string', '007', '06303037'],
   ['int', 'ann', /subject out-key: the key is no int/],
   [row({ shop: 'string', id: 'int' }), 'a/1', /subject out-key: the key is no object/],
 ])('by the schema %j, the key %j of a tombstone becomes %s', async (schema, key, hex) => {

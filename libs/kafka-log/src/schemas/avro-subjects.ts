@@ -25,6 +25,9 @@ const READERS_MODES: readonly unknown[] = ['READ', 'UPGRADE', 'DOWNGRADE', 'UPDO
 /** These headers describe our JSON, and would mislead a reader of the Avro. */
 const VALUE_HEADERS: readonly string[] = [CONTENT_TYPE_HEADER, SCHEMA_HEADERS.value, BRANCHES_HEADER];
 
+const UNUSUAL_NUMBER =
+  'the key is a number in another form than its shortest, so it would become the same key as that one';
+
 export interface RecordEncoder {
   /** The first version that keys may take, or null if keys keep their bytes. */
   readonly keyVersion: number | null;
@@ -87,9 +90,15 @@ const encodedKey = (key: Buffer, { encode, onlyField }: Version): Buffer | strin
   if (!isUtf8(key)) return 'the key is no text';
   const asField = (member: unknown): Buffer | string =>
     encode(onlyField === null ? member : { [onlyField]: member }, { whole: 'key' });
-  const ofText = asField(key.toString());
+  const text = key.toString();
+  const ofText = asField(text);
+  // Our keys 007, 7.0 and 7 are three keys, which Kafka's compaction must not take for one.
+  const unpadded = text.replace(/^(-?)0+(?=\d+$)/, '$1').replace(/^-0$/, '0');
+  const ofUnpadded = unpadded === text ? null : asField(unpadded);
+  if (ofText instanceof Buffer && ofUnpadded instanceof Buffer && ofText.equals(ofUnpadded)) return UNUSUAL_NUMBER;
   const json = typeof ofText === 'string' ? documentOf(key) : undefined;
   if (json === undefined) return ofText;
+  if (typeof json === 'number' && String(json) !== text) return UNUSUAL_NUMBER;
   const ofJson = asField(json);
   const isWholeRecord = typeof ofJson === 'string' && onlyField !== null && typeof json === 'object';
   return isWholeRecord ? encode(json, { whole: 'key' }) : ofJson;

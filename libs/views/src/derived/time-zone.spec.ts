@@ -49,7 +49,8 @@ test('a window is kept for keepMs after the end of its short day', () => {
 });
 
 test.each([
-  [{ timeZone: 'Europe/Berlim' }, `timeZone is a name that Node knows, such as 'Europe/Berlin', not "Europe/Berlim"`],
+  [{ timeZone: 'Europe/Berlim' }, `timeZone is the full name of a zone, such as 'Europe/Berlin', not "Europe/Berlim"`],
+  [{ timeZone: 'BST' }, 'not "BST"'],
   [{ timeZone: '+01:00' }, 'not "+01:00"'],
   [{ timeZone: null as never }, 'not null'],
   [{ sizeMs: HOUR }, 'are multiples of 86400000, not 3600000'],

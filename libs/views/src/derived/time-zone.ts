@@ -21,6 +21,8 @@ export class TimeZone {
   /** Returns null for an unknown name. An offset such as `+01:00` is none, because only some versions of Node take it. */
   static named(name: unknown): TimeZone | null {
     if (typeof name !== 'string' || !/^[a-z]/i.test(name)) return null;
+    // Abbreviations mislead: Node takes BST for Bangladesh, and EST for a zone without summer time.
+    if (/^(?!UTC|GMT)[a-z]{3}$/i.test(name)) return null;
     try {
       if (!TimeZone.byName.has(name)) TimeZone.byName.set(name, new TimeZone(name));
     } catch (error) {

@@ -37,7 +37,7 @@ export const windowProblem = (window: WindowOptions, isOfEvents: boolean): strin
   if (sizeMs / everyMs > WINDOWS_PER_EVENT_MAX)
     return `a row would be in ${sizeMs / everyMs} windows; the limit is ${WINDOWS_PER_EVENT_MAX}`;
   if (timeZone !== undefined && zone === null)
-    return `a window's timeZone is a name that Node knows, such as 'Europe/Berlin', not ${shown(timeZone)}`;
+    return `a window's timeZone is the full name of a zone, such as 'Europe/Berlin', not ${shown(timeZone)}`;
   if (timeZone !== undefined && everyMs % DAY_MS !== 0)
     return `a window with a timeZone counts that zone's days, so its sizeMs and everyMs are multiples of ${DAY_MS}, not ${everyMs}. Leave timeZone out for other windows`;
   if (!isOfEvents && at === undefined) return "a window over a table needs at, which returns a row's time";
