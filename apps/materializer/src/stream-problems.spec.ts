@@ -68,9 +68,11 @@ test('the advice for a timestamp that is far ahead names the clocks, and no dela
   await world.passMinutes(2);
   const ahead = { ...event('ann', '{}'), timestamp: world.time.wallMs() + 60 * MINUTE_MS };
   await world.time.until(world.log.append({ topic: 'events', partition: 0 }, encodeBatch([ahead], { createTime: 0 })));
-  await world.time.advance(1000);
+  await world.time.advance(2000);
   const [{ detail }] = await world.problemsOf(host);
-  expect(detail).toMatch(/Timestamps were up to 3\d{6} ms ahead of their append.* the producer's clock.* lateTo/);
+  expect(detail).toMatch(
+    /Timestamps were up to 3\d{6} ms ahead of their append.* as of their append.* the producer's clock.* lateTo/,
+  );
   expect(detail).not.toContain('delayMs');
 });
 

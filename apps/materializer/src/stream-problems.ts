@@ -38,7 +38,7 @@ const delayAdviceOf = ({ lateDelay, form }: StreamFigures): string => {
 const lateAdviceOf = (stream: StreamFigures): string => {
   if (stream.lateAheadMs === undefined) return delayAdviceOf(stream);
   const ahead =
-    `Timestamps were up to ${stream.lateAheadMs} ms ahead of their append, so the stream has counted those events at its own time. ` +
+    `Timestamps were up to ${stream.lateAheadMs} ms ahead of their append, so the stream has counted those events as of their append. ` +
     "Set the producer's clock right, or the cluster's if the status also reports wrong-clock";
   if (stream.lateDelay !== undefined) return `${ahead}. Other events were delayed. ${delayAdviceOf(stream)}`;
   return `${ahead}. To set such events aside, ${LATE_TO}`;

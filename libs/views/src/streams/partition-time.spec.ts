@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { KEY_RUN_MAX, PartitionTime, timeStateAt } from './partition-time.js';
+import { KEY_RUN_MAX, PartitionTime, UNWITNESSED_MAX, timeStateAt } from './partition-time.js';
 
 const [SECOND, MINUTE, DAY] = [1000, 60_000, 86_400_000];
 const NOW = 1000 * DAY;
@@ -121,6 +121,11 @@ describe.each([0, 20 * SECOND])('in a history with a delayMs of %d', (delayMs) =
         'a second fast device, later on',
         ofUsers.toSpliced(40, 0, ...upload(9, sorted[40] + 30 * MINUTE, 1)).toSpliced(30, 0, ...fast),
       ],
+      ['a fast device directly behind another one', ofUsers.toSpliced(30, 0, ...fast, ...upload(9, fast[0][1], 1))],
+      [
+        'a pair of fast devices that take turns',
+        ofUsers.toSpliced(30, 0, ...fast.map(([, time], i): Keyed => [8 + (i % 2), time])),
+      ],
     ])('%s moves no event of another key', (_, events) => {
       expect(timesOfUsers(events)).toEqual(sorted);
     });
@@ -128,11 +133,20 @@ describe.each([0, 20 * SECOND])('in a history with a delayMs of %d', (delayMs) =
     if (batchSize === 1000)
       test.each<[string, Keyed[], boolean]>([
         ['comes first', [...fast, ...ofUsers], false],
-        ['follows another one', ofUsers.toSpliced(30, 0, ...fast, ...upload(9, fast[0][1], 1)), false],
         ['changes a table', ofUsers.toSpliced(30, 0, ...fast), true],
       ])('the events behind it give away a fast device that %s', (_, events, keepsOrder) => {
         expect(timesOfUsers(events, keepsOrder)).toEqual(sorted);
       });
+
+    test('after a real pause, a key from before it moves the present at once, and new keys do when they are many', () => {
+      const later = Array.from({ length: UNWITNESSED_MAX + 9 }, (_, i): Keyed => [100 + i, sorted[59] + DAY + i]);
+      const few = [...ofUsers, ...later.slice(0, 9)];
+      expect(run(few).present).toBe(sorted[59]);
+      expect(run([...few, [0, later[9][1]]]).present).toBe(later[8][1]);
+      const { times, present } = run([...ofUsers, ...later]);
+      expect(times).toEqual([...sorted, ...later.map(([, time]) => time)]);
+      expect(present).toBeGreaterThan(later[UNWITNESSED_MAX][1]);
+    });
 
     test('the only key moves the present itself, and so does one that has been alone for long', () => {
       const alone = Array.from({ length: KEY_RUN_MAX + 9 }, (_, i): Keyed => [8, sorted[59] + i * 10]);

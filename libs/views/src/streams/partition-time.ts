@@ -23,6 +23,10 @@ const STEP_FACTOR = 10;
 const STEPS_MIN = 4;
 /** After this many events in a row, a key counts as the partition's only one. Its events would otherwise wait in memory without end. */
 export const KEY_RUN_MAX = 10_000;
+/** A partition remembers up to this many keys as witnesses. It is a power of two. */
+const WITNESSES = 16;
+/** After this many more events beyond a leap than before it, the leap needs no witness. The earlier keys may never come again. */
+export const UNWITNESSED_MAX = 1_000;
 
 /** A time in which producers could not append. It includes the time for their next attempt. */
 interface Outage {
@@ -63,6 +67,10 @@ export interface PartitionTimeState {
   /** Whether the last event was old. */
   isOld: boolean;
   run?: KeyRun | undefined;
+  /** The hashes of recent keys whose clocks agreed with the present. The low bits of a hash give its position. */
+  witnesses?: (number | null)[] | undefined;
+  /** The count for UNWITNESSED_MAX. */
+  unwitnessed?: number | undefined;
 }
 
 export interface EventCircumstances {
@@ -99,7 +107,8 @@ export const timeStateAt = (time: number): PartitionTimeState => ({
  * watermark has reached them. So the results depend only on the timestamps, as long as each event comes within `delayMs`.
  *
  * In a backlog, the timestamps tell the present, and one fast clock must not take it into the future. A device's events agree with each
- * other, so only another key confirms their time. Where there is no other key, the neighbouring events judge a leap.
+ * other, so only another key confirms their time. Where there is no other key, the neighbouring events judge a leap. Two fast devices
+ * would confirm each other, so a leap beyond AHEAD_MS_MAX also needs a *witness*: a key that was there before the leap.
  */
 export class PartitionTime {
   readonly state: PartitionTimeState;
@@ -111,6 +120,7 @@ export class PartitionTime {
   ) {
     this.state = { ...state };
     if (state.run !== undefined) this.state.run = { ...state.run };
+    if (state.witnesses !== undefined) this.state.witnesses = [...state.witnesses];
   }
 
   get watermark(): number {
@@ -180,7 +190,8 @@ export class PartitionTime {
     if (own - state.present > this.toleranceMs && !this.isOfOutage(own)) {
       const ofNeighbours = this.timeOfNeighbours(own, timestamps, at);
       // Until the next event confirms it, such an event waits for its own time, and does not take the other keys there.
-      if (at >= timestamps.length - 2 && !keepsOrder && this.isLeap(own)) return (state.doubted = own);
+      const isDoubted = this.isLeap(own) || (isWrong && keys !== undefined && state.present === 0);
+      if (at >= timestamps.length - 2 && !keepsOrder && isDoubted) return (state.doubted = own);
       if (ofNeighbours !== null && delayMs > 0) return own;
       own = ofNeighbours ?? own;
     }
@@ -208,10 +219,27 @@ export class PartitionTime {
       confirmed: state.present,
       length: keys.every((each) => each === key) ? KEY_RUN_MAX : 0,
     };
+    if (time - state.present <= AHEAD_MS_MAX) this.noteWitness(key);
     if (time <= state.present) return null;
     if (key !== state.run.key) state.run = { key, time, confirmed: Math.max(state.run.time, state.present), length: 0 };
     state.run.time = time;
     return state.run.length++ < KEY_RUN_MAX ? state.run : null;
+  }
+
+  private noteWitness(key: number): void {
+    const { state } = this;
+    state.witnesses ??= Array.from({ length: WITNESSES }, () => null);
+    state.witnesses[key & (WITNESSES - 1)] = key;
+    if (state.unwitnessed) state.unwitnessed--;
+  }
+
+  /** Whether the present must not follow this key's event to that time yet. If so, the event is counted. */
+  private awaitsWitness(key: number, time: number): boolean {
+    const { state } = this;
+    if (time - state.present <= AHEAD_MS_MAX || state.witnesses === undefined) return false;
+    const isWitness = state.witnesses[key & (WITNESSES - 1)] === key;
+    state.unwitnessed = isWitness ? 0 : ((state.unwitnessed ?? 0) + 1) % UNWITNESSED_MAX;
+    return state.unwitnessed > 0;
   }
 
   /** Without `delayMs`, only an event that is over a second ahead of the others is worth holding back. */
@@ -230,7 +258,8 @@ export class PartitionTime {
     const reached = Math.min(run.time, run.confirmed, appendedBy);
     const isLeap = reached - state.present > this.toleranceMs;
     // Two fast devices in a row confirm each other, so the events behind them have a say too.
-    if (!isLeap || this.timeOfNeighbours(reached, timestamps, endOfRun(run, keys!, at)) === null) this.stepTo(reached);
+    const isDisputed = isLeap && this.timeOfNeighbours(reached, timestamps, endOfRun(run, keys!, at)) !== null;
+    if (!isDisputed && !(isLeap && this.awaitsWitness(run.key, reached))) this.stepTo(reached);
     if (state.outages.length > 0) this.awaitBacklog(run.time, appendedBy);
     // Without `delayMs`, an event stays behind the one before it, unless that one is clearly ahead.
     const isBehindLast = this.delayMs === 0 && state.doubted > run.time && state.doubted - run.time <= PUNCTUAL_MS;

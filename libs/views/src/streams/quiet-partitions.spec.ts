@@ -33,6 +33,8 @@ test.each<[string, number[][], object, string | number]>([
   ['a punctual event ends the history at once', [[0, 0.1]], {}, 'live'],
   ['so does one of yesterday, on a node that has just started', [[DAY, 0.1]], { healthyFor: 0 }, 'live'],
   ['so does an event within delayMs', [[0, 300]], { delay: 360 }, 'live'],
+  ['an event of a wrong clock may be the first of an import', [[0, -DAY]], {}, 'holds'],
+  ['but it ends the history if nothing follows', [[1, -DAY]], {}, 'live'],
   ['an import that has paused for three seconds may go on', [[3, DAY]], {}, 'holds'],
   ['so may one that has reached the present in one partition', [[4, DAY], [3, 0]], {}, 'holds'],
   ['so may one that an outage has stopped', [[60, DAY]], { healthyFor: 5 }, 'holds'],

@@ -16,7 +16,7 @@ export interface Arrival {
   /** The least and the greatest timestamp. */
   readonly earliest: number;
   readonly latest: number;
-  /** Set if all timestamps come from wrong clocks. The events then count as punctual, unless there are others to go by. */
+  /** Set if all timestamps come from wrong clocks. The events then count as recent, unless there are others to go by. */
   readonly isWrong?: true;
 }
 
@@ -75,9 +75,9 @@ export const presentOfQuiet = (activity: ChainActivity): number | 'live' => {
   const isNew = ({ logTime }: Arrival): boolean => logTime === lastAt || now - logTime < delayMs + OLD_MS;
   const [newer, older] = [arrivals.filter(isNew), arrivals.filter((each) => !isNew(each))];
   const recent = newer.filter(isWithin(OLD_MS));
-  // The other partitions get time for their part of an import, unless nothing looks like one.
-  const settlingMs =
-    recent.length < newer.length ? quietMs : newer.every(isWithin(PUNCTUAL_MS)) ? -Infinity : PUNCTUAL_MS;
+  // The other partitions get time for their part of an import, unless nothing looks like one. A wrong clock's event may begin one.
+  const arePunctual = believed.length > 0 && newer.every(isWithin(PUNCTUAL_MS));
+  const settlingMs = recent.length < newer.length ? quietMs : arePunctual ? -Infinity : PUNCTUAL_MS;
   const hasReachedClock =
     recent.some(({ logTime }) => now - logTime >= settlingMs) ||
     (newer.some(hasRecentEvent) && older.some(hasRecentEvent));
