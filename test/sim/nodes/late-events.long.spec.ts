@@ -72,9 +72,9 @@ test(
     expect((await problemsOf(node)).filter(({ detail }) => detail.includes('stream.firsts'))).toEqual([]);
     expect(await run('view describe stream.firsts')).toMatch(/^lateTo +late$/m);
     expect(await run('view late-events stream.firsts')).toMatch(/^\d:\d+ .* ann .* 600\d\d\d$/m);
-    expect((await ask(node, '/v1/views/taken/late-events')).json).toMatchObject({
+    expect((await ask(node, '/v1/views/copy/late-events')).json).toMatchObject({
       code: 'bad-request',
-      detail: expect.stringContaining('ask for stream.taken'),
+      detail: expect.stringContaining('ask for stream.copy'),
     });
 
     const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
@@ -143,6 +143,23 @@ test(
     expect((await cluster.tideline(node, 'view', 'describe', 'stream.firsts')).stdout).toMatch(
       /^lateAhead +timestamps up to 3/m,
     );
+  }),
+);
+
+const KEEPING = `
+  import { count, events } from 'tideline/views';
+  export const kept = events('in').window({ sizeMs: 5000, keepMs: 60_000 }).aggregate({ n: count() }).view({ name: 'kept', version: 1 });`;
+
+test(
+  'the command line counts the events that the windows of a derived view have dropped',
+  onSeededNodes(async (cluster) => {
+    const [node] = await cluster.start({ nodes: 1, args: ['--topics=in'], views: KEEPING });
+    for (const agoMs of [0, 3_600_000]) await append(node, 0, agoMs);
+    await pause(5000);
+    expect((await cluster.tideline(node, 'view', 'describe', 'kept')).stdout).toMatch(/^lateEvents +6, dropped/m);
+    const { stderr } = await cluster.tideline(node, 'view', 'late-events', 'kept');
+    expect(stderr).toContain('tideline view describe kept');
+    expect(stderr).not.toContain('stream.kept');
   }),
 );
 

@@ -111,6 +111,11 @@ const memoryText = ({ entries, indexes, workingState }: NonNullable<View['memory
 const flowText = (name: string, { lag, problem }: { readonly lag: number | null; readonly problem: string }): string =>
   `${name} (lag ${lag ?? 'unknown'}${problem && `: ${problem}`})`;
 
+const droppedLineOf = (sources: readonly { readonly lateEvents: number }[]): { readonly lateEvents?: string } => {
+  const count = sources.reduce((sum, { lateEvents }) => sum + lateEvents, 0);
+  return count === 0 ? {} : { lateEvents: `${count}, dropped because their windows had ended more than keepMs before` };
+};
+
 /** Describes the sources of a derived view, the topic that it publishes to, and the transaction that it waits for. */
 const flowsOf = ({
   sources,
@@ -120,6 +125,7 @@ const flowsOf = ({
   start,
 }: NonNullable<NonNullable<ViewDescription['projection']>['derived']>) => ({
   sources: sources.map((source) => flowText(source.kind === 'table' ? source.view : source.topic, source)).join(', '),
+  ...droppedLineOf(sources),
   ...(publishTo && { publishTo: flowText(publishTo.topic, publishTo) }),
   ...(isWhole === false && { whole: 'no: its rows may show a part of a transaction' }),
   ...(waitsFor && { waitsFor }),

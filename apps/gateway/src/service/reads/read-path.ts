@@ -488,11 +488,14 @@ export class ReadPath {
     const places = await this.parts.topics.deadLetterPlaces(viewName);
     const { isLate = false } = request;
     if (isLate && !viewName.startsWith(viewOfStream(''))) {
-      const hint = `If you mean the stream ${viewName}, ask for ${viewOfStream(viewName)}`;
-      throw new TidelineError(
-        'bad-request',
-        `view ${viewName} is no stream, and only streams list late events. ${hint}`,
-      );
+      const stream = viewOfStream(viewName);
+      const hints = [
+        `view ${viewName} is no stream, and only streams list late events`,
+        places.some(({ topic }) => topic.derived) &&
+          `A derived view only counts the events that its windows drop: tideline view describe ${viewName}`,
+        this.parts.topics.knownView(stream) !== null && `If you mean the stream ${viewName}, ask for ${stream}`,
+      ];
+      throw new TidelineError('bad-request', hints.filter(Boolean).join('. '));
     }
     const deadlineMs = this.points.deadlineMs(request.timeoutMs);
     const pageOf = async ({ view, topic, partition }: DeadLetterPlace, after: Offset, limit: number) => {
