@@ -11,6 +11,8 @@ const FADING = 0.8;
 const BACKLOG_FACTOR_MAX = 100;
 /** The share of the limit below which the node logs that there is room again. Views that hover at the limit thus log only once. */
 const RELIEVED_SHARE = 0.95;
+/** A refusal names the events that wait in streams if they take this share of the limit. */
+const WAITING_SHARE_MIN = 0.25;
 
 /**
  * Tells gateways whether this host's views have reached `--memory-max`, or its heap is full. The gateways refuse writes before the log has
@@ -62,6 +64,7 @@ export class ViewMemoryMax {
             pendingBytes,
             topics: this.hostedTopics(),
             ...(transactionBytes > 0 && { transactionBytes }),
+            ...this.largeWaitingPart(bytesMax),
           };
     const isReported = bytes >= bytesMax * (this.isReported ? RELIEVED_SHARE : 1);
     if (isReported !== this.isReported) {
@@ -74,6 +77,14 @@ export class ViewMemoryMax {
     }
     this.isReported = isReported;
     return this.full;
+  }
+
+  private largeWaitingPart(bytesMax: number): Pick<FullHost, 'waitingBytes'> {
+    let waitingBytes = 0;
+    for (const { partitions } of this.views.values())
+      for (const hosted of partitions)
+        if (hosted?.stream) waitingBytes += hosted.stream.waiting.totalBytes + hosted.unreadWaitingBytes;
+    return waitingBytes >= WAITING_SHARE_MIN * bytesMax ? { waitingBytes } : {};
   }
 
   /** A log can commit faster than its views apply. Their backlog is expected to grow them as the last records did. */

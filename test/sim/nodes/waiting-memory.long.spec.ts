@@ -38,7 +38,10 @@ test(
     let batches = 0;
     let answer = await append(node, 0);
     for (; batches < 100 && answer.status < 300; answer = await append(node, ++batches)) await pause(250);
-    expect(answer.json).toMatchObject({ code: 'storage-full' });
+    expect(answer.json).toMatchObject({
+      code: 'storage-full',
+      detail: expect.stringMatching(/Events that streams hold back take 1\dMiB of that.* smaller delayMs/),
+    });
     // An event takes twice its size, so 16 MiB are 42 batches.
     expect(batches).toBeGreaterThan(35);
     expect(batches).toBeLessThan(55);

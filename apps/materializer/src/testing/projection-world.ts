@@ -60,6 +60,8 @@ export class World {
   readonly archive = new InMemoryArchive(this.time);
   /** The level of the cluster, as its hosts see it. */
   level = THIS_PROGRAM.level;
+  /** The `--memory` of the hosts that are made from now on. */
+  memoryBytes = Infinity;
   /** The `--memory-max` of all hosts. */
   readonly memoryMax = { bytes: Infinity, say: (line: string): void => void this.reports.push(line) };
 
@@ -83,6 +85,7 @@ export class World {
       bookmarks: this.log,
       cluster: { changes: NEVER, describe: () => ({ ...this.log.describe(), level: this.level }) },
       archive: this.archive,
+      memoryBytes: this.memoryBytes,
       memoryMax: this.memoryMax,
       snapshots: { store, intervalMs: 1_000_000 },
       clock,

@@ -14,6 +14,11 @@ import type { FullHost, PartitionPlace } from '#wire';
 const ASK_EVERY_MS = 100;
 const ANSWER_TIMEOUT_MS = 2_000;
 
+const memoryRemedyOf = (waitingBytes: number | undefined): string =>
+  waitingBytes === undefined
+    ? MEMORY_REMEDY
+    : `Events that streams hold back take ${roughByteSize(waitingBytes)} of that. They wait for their delayMs, or for an input that is behind. Declare a smaller delayMs, or raise --memory-max`;
+
 /** The nodes that host views, as one process reaches them. */
 export interface AskedHosts {
   /** Null if this process hosts no views. */
@@ -40,7 +45,8 @@ export class FullHosts {
     if (this.time.clock.monotonicMs() - this.askedAtMs >= ASK_EVERY_MS) this.askAll();
     const { local } = this.hosts;
     if (local !== null) this.note(local.node, local.fullness());
-    for (const [node, { bytes, bytesMax, pendingBytes, topics, transactionBytes, isHeap }] of this.full) {
+    for (const [node, full] of this.full) {
+      const { bytes, bytesMax, pendingBytes, topics, transactionBytes, isHeap, waitingBytes } = full;
       if (!topics.some((each) => each.topic === topic && each.partitions.includes(partition))) continue;
       if (isHeap === true) {
         const used = `Node's heap on node ${node} has ${roughByteSize(bytes)} in use, and takes no more above ${roughByteSize(bytesMax)}`;
@@ -51,9 +57,13 @@ export class FullHosts {
       const size =
         bytes < bytesMax ? `will soon take ${roughByteSize(bytes + pendingBytes)}` : `take ${roughByteSize(bytes)}`;
       const taken = `the views of node ${node} ${size}${transactionShareText(transactionBytes)}, and --memory-max is ${roughByteSize(bytesMax)}`;
-      return new TidelineError('storage-full', `${taken}: this write would grow them. ${MEMORY_REMEDY}`, {
-        details: { option: 'memory-max', limit: bytesMax, node },
-      });
+      return new TidelineError(
+        'storage-full',
+        `${taken}: this write would grow them. ${memoryRemedyOf(waitingBytes)}`,
+        {
+          details: { option: 'memory-max', limit: bytesMax, node },
+        },
+      );
     }
     return null;
   }

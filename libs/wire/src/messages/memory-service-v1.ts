@@ -26,10 +26,13 @@ const fullness = message({
   /** The partitions from which the host builds views. */
   topics: list(message({ topic: text, partitions: list(varint) })),
 });
-/** `transactionBytes` is the part of `bytes` that open records and aborted ranges take. With `isHeap`, both sizes are those of V8's heap. */
+/**
+ * `transactionBytes` is the part of `bytes` that open records and aborted ranges take. With `isHeap`, both sizes are those of V8's heap.
+ * `waitingBytes` is the part of `bytes` and `pendingBytes` that waits in streams. It is present only if it is a large one.
+ */
 const fullHost = joined(
   joined(fullness, optionalField(LEVEL_OF.transactions, 'transactionBytes', u64)),
-  optionalField(LEVEL_OF.memoryBudget, 'isHeap', bool),
+  joined(optionalField(LEVEL_OF.memoryBudget, 'isHeap', bool), optionalField(LEVEL_OF.eventTimes, 'waitingBytes', u64)),
 );
 export type FullHost = Decoded<typeof fullHost>;
 
