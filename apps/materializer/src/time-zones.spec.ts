@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
+import { z } from 'zod';
 import { LEVEL_OF, NO_OFFSET, THIS_PROGRAM, type Program } from '#kernel';
-import { count, events } from '#views';
+import { count, events, topic } from '#views';
 import { encodeBatch } from '#wire';
 import { World, event } from './testing/projection-world.js';
 
@@ -15,20 +16,26 @@ const worldWithOneEvent = async (): Promise<World> => {
   return world;
 };
 
-test('a view with a time zone refuses reads until no node would compute days of UTC', async () => {
+const n = { n: count() };
+const timed = topic('events', { value: z.number(), at: () => 0 });
+
+test.each([
+  ['windows with timeZone', events('events').window(DAYS).aggregate(n).view(named), '1969-12-31T23:00:00.000Z'],
+  ['topics with the option at', events(timed).aggregate(n).view(named), 'all'],
+])('a view refuses reads while some node would ignore %s', async (what, view, row) => {
   const world = await worldWithOneEvent();
-  const host = world.host([events('events').window(DAYS).aggregate({ n: count() }).view(named)]);
+  const host = world.host([view]);
   const read = async (program: Program): Promise<string> => {
     const described = world.log.describe();
     const nodes = described.nodes.map((node) => ({ ...node, program }));
     host.derived.followCluster({ ...described, level: program.level, nodes });
-    const [key, at] = [Buffer.from('1969-12-31T23:00:00.000Z'), { offset: NO_OFFSET, time: null, maxLagMs: 0 }];
+    const [key, at] = [Buffer.from(row), { offset: NO_OFFSET, time: null, maxLagMs: 0 }];
     const { entry } = await world.time.until(
       host.reader.get({ view: 'days', partition: 0, key, at, timeoutMs: 60_000 }),
     );
     return String(entry?.value);
   };
-  await expect(read(RELEASED)).rejects.toThrow('windows with timeZone need all nodes to run 0.7.0 or later');
+  await expect(read(RELEASED)).rejects.toThrow(`${what} need all nodes to run 0.7.0 or later`);
   expect(JSON.parse(await read(THIS_PROGRAM))).toMatchObject({ n: 1 });
 });
 

@@ -17,6 +17,7 @@ import {
   topicOfSource,
   totalsOf,
   followsTimeZone,
+  readsDeclaredTime,
   type DerivedPlan,
   type SourceLayout,
   type ViewStats,
@@ -49,6 +50,8 @@ import { derivedDescriptionOf, lateEventsOf, partitionsOf } from './derived-repo
 export const NOT_UPGRADED = 'derived views need all nodes to run 0.3.0 or later';
 const ZONES_NOT_UPGRADED =
   'windows with timeZone need all nodes to run 0.7.0 or later, since the others would compute days of UTC';
+const TIMES_NOT_UPGRADED =
+  "topics with the option at need all nodes to run 0.7.0 or later, since the others would go by the records' timestamps";
 const REPLACES_LIVE = 'its code, its sources or their partitions have changed while it ran';
 const STALE: ReadPoint = { offset: NO_OFFSET, time: null };
 
@@ -107,17 +110,19 @@ export class DerivedVersions implements ServedView {
     return versions.find(({ rejectedSource }) => rejectedSource === null) ?? versions.at(-1) ?? null;
   }
 
-  private zoneRejectionOf({ parts }: DerivedPlan): string {
-    const hasOldNodes = this.host.hosts.description?.nodes.some(({ program }) => program.level < LEVEL_OF.timeZones);
-    const waits = this.host.hosts.level < LEVEL_OF.timeZones && hasOldNodes === true && parts.some(followsTimeZone);
-    return waits ? ZONES_NOT_UPGRADED : '';
+  private levelRejectionOf({ parts }: DerivedPlan): string {
+    const { hosts } = this.host;
+    const lacks = (level: number): boolean =>
+      hosts.level < level && hosts.description?.nodes.some(({ program }) => program.level < level) === true;
+    if (lacks(LEVEL_OF.timeZones) && parts.some(followsTimeZone)) return ZONES_NOT_UPGRADED;
+    return lacks(LEVEL_OF.eventTimes) && parts.some(readsDeclaredTime) ? TIMES_NOT_UPGRADED : '';
   }
 
   /** Starts and stops versions to match the topics and their hosts. `rejection` is a reason that applies to all derived views. */
   place(topics: readonly LogTopic[], rejection: string): void {
     const [plan, olderPlan] = this.plans;
     this.rejection =
-      rejection || this.zoneRejectionOf(plan) || rejectionOf(plan, topics) || this.targetRejectionOf(plan, topics);
+      rejection || this.levelRejectionOf(plan) || rejectionOf(plan, topics) || this.targetRejectionOf(plan, topics);
     const wanted = this.rejection === '' ? this.layOut(plan, topics) : null;
     if (wanted !== null) [this.partitions, this.topicId] = [wanted.layout.partitions, wanted.topics[0].id];
     if (wanted === null || wanted.layout.owned.length === 0) {

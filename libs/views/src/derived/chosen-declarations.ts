@@ -2,8 +2,8 @@ import { TidelineError } from '#kernel';
 import { StreamDefinition } from '../streams/stream-definition.js';
 import { withParents } from '../topics/constraints.js';
 import { isDeclaredTopic, type DeclaredTopic } from '../topics/topic.js';
+import { assertTimesCount } from './declared-times.js';
 import { DerivedDefinition, chainOf, type ViewDefinition } from './plan.js';
-import { eventsOf } from './steps.js';
 
 const topicsOfView = (definition: ViewDefinition): DeclaredTopic[] => {
   const ofSteps = [...chainOf(definition)].flatMap((step) =>
@@ -15,18 +15,9 @@ const topicsOfView = (definition: ViewDefinition): DeclaredTopic[] => {
   return [...ofSteps, ...[own, lateTo].filter(isDeclaredTopic)];
 };
 
-/** Returns the topics by whose timestamps the view goes, because it has no declaration of them with the option `at`. */
-const untimedTopicsOf = (definition: ViewDefinition): string[] => {
-  if (definition instanceof StreamDefinition) return definition.timedTopic === null ? [definition.topic] : [];
-  return [...chainOf(definition)].flatMap((step) => {
-    const source = step.kind === 'aggregate' && step.window && !step.window.at ? eventsOf(step) : null;
-    return source && source.declared?.at === undefined ? [source.topic] : [];
-  });
-};
-
 /**
  * Chooses one declaration for each topic, as `topicsOf` describes. `definitions` must include the implied streams.
- * @throws TidelineError `bad-option` if two declarations of one name have the same rank and fail `isSame`, or a view would miss its topic's `at`
+ * @throws TidelineError `bad-option` if two declarations of one name have the same rank and fail `isSame`, or a topic's `at` would not count
  */
 export const chosenDeclarations = (
   definitions: readonly ViewDefinition[],
@@ -63,11 +54,7 @@ export const chosenDeclarations = (
       found.set(declared.name, first.declared);
     }
   }
-  for (const view of definitions.filter((each) => each.version === Math.max(...versionsOf(each)))) {
-    const missed = untimedTopicsOf(view).find((topic) => found.get(topic)?.at !== undefined);
-    if (missed === undefined) continue;
-    const message = `topic ${missed} has the option at, which view ${view.name} would ignore: give events() the topic's declaration, not its name`;
-    throw new TidelineError('bad-option', message);
-  }
+  const newest = definitions.filter((view) => view.version === Math.max(...versionsOf(view)));
+  assertTimesCount(newest, found);
   return found;
 };

@@ -94,7 +94,7 @@ export class PartialAggregates extends ProjectionDefinition {
   private readonly firstGrouping: FirstGrouping;
   private readonly valuesOf: ReturnType<typeof resultsOf>;
   private readonly collectsInputs: boolean;
-  /** The topic, if the aggregate has a window and the topic has the option `at`. */
+  /** The topic's declaration if it has the option `at`, and otherwise null. */
   private readonly timedTopic: DeclaredTopic | null;
 
   constructor(step: AggregateStep, of: { readonly view: ViewStep; readonly number: number; readonly edition: string }) {
@@ -118,7 +118,7 @@ export class PartialAggregates extends ProjectionDefinition {
     this.isDraft = of.edition !== '';
     const { fields, window, aggregates } = step;
     const inputs = Object.values(aggregates).flatMap(functionsOf);
-    this.timedTopic = window !== undefined && declared?.at !== undefined ? declared : null;
+    this.timedTopic = declared?.at === undefined ? null : declared;
     this.code = [
       ...steps.map(({ apply }) => apply),
       fields,

@@ -58,6 +58,10 @@ export const followsTimeZone = (definition: ViewDefinition): boolean =>
     (step) => (step.kind === 'aggregate' ? step.window : step.kind === 'fold' ? step : null)?.timeZone !== undefined,
   );
 
+/** Whether the chain reads the events of a topic that has the option `at`. A node before 0.7.0 would go by their records' timestamps. */
+export const readsDeclaredTime = (definition: ViewDefinition): boolean =>
+  [...chainOf(definition)].some((step) => step.kind === 'events' && step.declared?.at !== undefined);
+
 /**
  * Adds what these views need to be hosted with them: the streams that their chains continue, and the derived views that streams look up.
  * Copies of a stream count as one.

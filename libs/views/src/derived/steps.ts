@@ -90,7 +90,7 @@ export interface WindowOptions<Row = unknown, Context = unknown> {
    * - Raise the version when you add, change or remove the option. A version with it begins once all nodes run 0.7.0 or later.
    */
   readonly timeZone?: string;
-  /** Returns the row's time, in ms since the epoch. For events the default is the record's timestamp. */
+  /** Returns the row's time, in ms since the epoch. A table needs it. For events, the default is their topic's `at`, or else the record's timestamp. */
   readonly at?: (row: Row, context: Context) => number;
   /**
    * For events only: a window expires this long after its end, by log time. Default: never. Later events are counted in the description's

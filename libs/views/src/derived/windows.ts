@@ -40,7 +40,8 @@ export const windowProblem = (window: WindowOptions, isOfEvents: boolean): strin
     return `a window's timeZone is the full name of a zone, such as 'Europe/Berlin', not ${shown(timeZone)}`;
   if (timeZone !== undefined && everyMs % DAY_MS !== 0)
     return `a window with a timeZone counts that zone's days, so its sizeMs and everyMs are multiples of ${DAY_MS}, not ${everyMs}. Leave timeZone out for other windows`;
-  if (!isOfEvents && at === undefined) return "a window over a table needs at, which returns a row's time";
+  if (!isOfEvents && at === undefined)
+    return "a window over a table needs at among its own options, which returns a row's time. The at of a topic counts only for its events";
   if (keepMs === undefined) return null;
   if (!isOfEvents) return 'keepMs is for events; give the rows of a table a TTL';
   return keepMs === 0 || (isTtl(keepMs) && keepMs <= WINDOW_MS_MAX)

@@ -1,10 +1,11 @@
-import { expect, test } from '@jest/globals';
+import { describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { NO_TERM, NO_OFFSET, asGroupId, asLogTime, asOffset } from '#kernel';
 import { MapView } from '#maps';
 import { encodeBatch, stampBatch } from '#wire';
 import { Overrun } from '../boundary/boundary.js';
-import { count, events, sum, testViews, topic, topicsOf, viewDefinitionOf, type Events } from '../index.js';
+import { PlannedViews, count, events, sum, table, testViews, topic, topicsOf, viewDefinitionOf } from '../index.js';
+import type { Events, ViewDeclaration } from '../index.js';
 import { codeHashOf } from '../projection/code-hash.js';
 import { projectionMapOptions } from '../projection/indexed-table.js';
 import { StreamDefinition } from './stream-definition.js';
@@ -62,7 +63,11 @@ test.each<[string, (source: Events<Tap>) => Events<any>]>([
 });
 
 const bothOf = (...times: unknown[]) => {
-  const declared = tapsWith(({ at }) => (at === 'throw' ? at.no.time : at === 'date' ? new Date(NOW) : at));
+  const declared = tapsWith(({ at }) => {
+    if (at === 'throw') return at.no.time;
+    if (at?.date !== undefined) return new Date(at.date);
+    return at?.bigint === undefined ? at : BigInt(at.bigint);
+  });
   const stream = toOut(events(declared).finalWindows({ sizeMs: MINUTE }, n));
   const view = events(declared).window({ sizeMs: MINUTE }).aggregate(n).view({ name: 'minutes', version: 1 });
   const views = testViews([stream, view], { now: NOW });
@@ -73,22 +78,109 @@ const bothOf = (...times: unknown[]) => {
 };
 const twice = <Item>(item: Item): Item[] => [item, item];
 
-test('at may return ms, a Date or a text with a zone, for streams and for the windows of derived views', () => {
-  expect(bothOf(NOW + 0.5, 'date', '2026-01-10T01:00:01+01:00')).toMatchObject({
-    windows: twice({ windowStart: '2026-01-10T00:00:00.000Z', n: 3 }),
+test('at may return ms, a bigint, a Date or a text with a zone, for streams and for the windows of derived views', () => {
+  expect(bothOf(NOW + 0.5, { bigint: NOW }, { date: NOW }, '2026-01-10T01:00:01+01:00')).toMatchObject({
+    windows: twice({ windowStart: '2026-01-10T00:00:00.000Z', n: 4 }),
     errors: [],
   });
 });
 
-test.each([null, -1, 1e20, '2026-01-10T00:00', 'soon', {}, 'throw'])(
-  'an event whose at gives %p is listed, and the others count',
-  (at) => {
-    const error = expect.stringMatching(
-      at === 'throw' ? /^TypeError/ : /at of topic taps has returned .* which is no time/,
-    );
-    expect(bothOf(NOW, at, NOW + 1)).toMatchObject({ windows: twice({ n: 2 }), errors: twice(error) });
-  },
-);
+test.each([
+  [null, 'has returned null, which is no time'],
+  ['2026-01-10T00:00', 'which is no time'],
+  ['soon', 'which is no time'],
+  [{}, 'which is no time'],
+  [{ date: 'soon' }, 'has returned an invalid Date, which is no time'],
+  [-1, 'has returned -1, which is before 1970'],
+  [{ date: -DAY }, 'has returned 1969-12-31T00:00:00.000Z, which is before 1970'],
+  [NOW * 1000, 'which is after the year 9999: return ms'],
+  [NOW / 1000, 'which looks like seconds'],
+  [{ bigint: 1e8 }, 'has returned 100000000, which looks like seconds'],
+  ['throw', 'TypeError'],
+])('an event whose at gives %j is listed, and the others count', (at, error) => {
+  const errors = twice(expect.stringContaining(error));
+  expect(bothOf(NOW, at, NOW + 1)).toMatchObject({ windows: twice({ n: 2 }), errors });
+});
+
+test('neither a small number nor an early Date is taken for seconds', () => {
+  expect(bothOf(1e8 - 1, { date: 1e9 }, 1e11).errors).toEqual([]);
+});
+
+test('a derived view without a window gets the time of at, which is a part of its code', () => {
+  const monthsOf = (declared: typeof taps) =>
+    events(declared)
+      .groupBy((_, { timestamp }) => ({ month: new Date(timestamp).toISOString().slice(0, 7) }))
+      .aggregate(n)
+      .view({ name: 'months', version: 1 });
+  const months = monthsOf(taps);
+  const views = testViews([months], { now: NOW });
+  for (const at of ['2025-12-31T23:59Z', NOW, null]) views.append(taps, { key: 'd', value: { at } });
+  expect(views.rows(months)).toEqual({ '2025-12': { month: '2025-12', n: 1 }, '2026-01': { month: '2026-01', n: 1 } });
+  expect(views.deadLetters(months)).toHaveLength(1);
+  const hashOf = (declared: typeof taps) =>
+    codeHashOf(new PlannedViews([viewDefinitionOf(monthsOf(declared))]).hidden[0]);
+  expect(hashOf(taps)).not.toBe(hashOf(tapsWith((value) => value.at * 1000)));
+});
+
+test("a window over a table is told that its topic's at does not count", () => {
+  const rows = table(topic('rows', { value: tap, at: (value) => value.at }));
+  expect(() => rows.window({ sizeMs: 1 }).aggregate(n).view({ name: 'v', version: 1 })).toThrow(
+    /needs at among its own options.* The at of a topic counts only for its events/,
+  );
+});
+
+describe('the at of a topic that a stream writes', () => {
+  const middle = topic('middle', { events: { tap }, delayMs: 8 * SECOND, at: (value) => value.at });
+  const named = { name: 'middle', version: 1 };
+  const windowsOf = (source: Events<Tap>) => source.finalWindows({ sizeMs: 2 * SECOND }, n);
+  const declare = (...views: ViewDeclaration[]) =>
+    topicsOf({ definitions: views.map((view) => viewDefinitionOf(view)), topics: [] });
+
+  test.each<[string, Events<Tap>]>([
+    ['the source has none', events(topic('taps', { events: { tap }, delayMs: 8 * SECOND })).keyBy(() => 'all')],
+    ['the source has another one', events(tapsWith((value) => value.at + 1))],
+    ['the values may have changed', events(taps).map(({ at }) => ({ at: at - MINUTE }))],
+    ['the source is a later topic without one', events(taps).to('copy', { name: 'copy', version: 1 })],
+  ])('is refused before a state if %s', (_, source) => {
+    const stream = toOut(windowsOf(source.to(middle, named)));
+    const remedy = /topic middle has the option at.* declare at and delayMs on the chain's first topic, taps\./;
+    expect(() => declare(stream)).toThrow(remedy);
+    expect(() => testViews([stream])).toThrow(remedy);
+  });
+
+  test('may repeat that of the source for unchanged values', () => {
+    const rekeyed = events(taps)
+      .filter(Boolean)
+      .keyBy(() => 'all');
+    for (const agoMs of [0, 7 * DAY]) {
+      const [records, ...lists] = resultsOf(windowsOf(rekeyed.to(middle, named)), { agoMs });
+      expect([records.length > 10, lists]).toEqual([true, [[], []]]);
+      expect(records).toEqual(resultsOf(windowsOf(rekeyed.to('middle', named)), { agoMs })[0]);
+    }
+  });
+
+  test('may repeat that of the source for lateTo', () => {
+    const taking = (source: typeof taps) => windowsOf(events(source)).to('windows', { ...named, lateTo: middle });
+    const again = toOut(events(middle).deduplicate(1));
+    const views = testViews([taking(taps), again], { now: NOW });
+    views.append(taps, { key: 'd', value: { at: NOW } });
+    views.advance(MINUTE);
+    views.append(taps, { key: 'd', value: { at: NOW + 1 } });
+    views.advance(MINUTE);
+    expect(views.records(again)).toMatchObject([{ timestamp: NOW + 1 }]);
+    expect(() => declare(taking(tapsWith(() => 0)), again)).toThrow('topic middle has the option at');
+  });
+
+  test('counts for a derived view, which needs no order', () => {
+    const parsed = events<number>('raw')
+      .map((at) => ({ at }))
+      .to(middle, named);
+    const days = parsed.window({ sizeMs: DAY }).aggregate(n).view({ name: 'days', version: 1 });
+    const views = testViews([days], { now: NOW });
+    views.append('raw', { key: 'd', value: NOW - DAY });
+    expect(Object.keys(views.rows(days))).toEqual(['2026-01-09T00:00:00.000Z']);
+  });
+});
 
 test('an event is late by the time of at, and is listed with that time', () => {
   const stream = toOut(events(taps).finalWindows({ sizeMs: SECOND }, n));
@@ -129,7 +221,8 @@ test('at is a part of the code, and a view that would miss it is refused', () =>
   const v1 = { name: 'v', version: 1 };
   expect(declare(toOut(events('taps')))).toThrow('which view stream.out would ignore');
   expect(declare(events('taps').window({ sizeMs: 1 }).aggregate(n).view(v1))).toThrow('which view v would ignore');
-  expect(declare(events('taps').aggregate(n).view(v1), toOut(events('taps')), toOut(events(taps), 2))).not.toThrow();
+  expect(declare(events('taps').aggregate(n).view(v1))).toThrow('which view v would ignore');
+  expect(declare(toOut(events('taps')), toOut(events(taps), 2))).not.toThrow();
   expect(() => tapsWith('at' as never)).toThrow("at is an ordinary function that returns an event's time");
 });
 
@@ -175,4 +268,23 @@ test('an at that is stopped halts the stream, and one skip lists its event', () 
   stream.applyBatches(log);
   const { events: listed } = stream.parkedEvents({ after: NO_OFFSET, limit: 9 });
   expect([stream.halt, sent(), listed]).toMatchObject([null, [-9, -7, -3], [{ offset: 3 }]]);
+});
+
+describe.each([{}, { delayMs: 2 * SECOND }])('in a backlog of a topic with %j that is appended singly', (options) => {
+  const from = NOW - DAY;
+  const backlog = Array.from({ length: 200 }, (_, i) => ({ key: `k${i % 4}`, value: { at: from + i * 10 * SECOND } }));
+  const fast = (key: string, at: number) => ({ key, value: { at } });
+
+  test.each([
+    ['a first event of next year', [fast('y', NOW + 365 * DAY), ...backlog]],
+    ['two fast devices in a row', backlog.toSpliced(100, 0, fast('y', from + DAY / 8), fast('z', from + DAY / 8))],
+  ])('the visits of the other keys stay whole after %s', (_, records) => {
+    const declared = topic('taps', { events: { tap }, at: (value) => value.at, ...options });
+    const stream = toOut(events(declared).sessions(MINUTE, n));
+    const views = testViews([stream], { now: NOW });
+    for (const record of records) views.append(declared, record);
+    views.advance(10 * MINUTE);
+    const visits = views.records(stream).filter(({ key }) => key!.startsWith('k'));
+    expect(visits.map(({ value }) => value?.n)).toEqual([50, 50, 50, 50]);
+  });
 });

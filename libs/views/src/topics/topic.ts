@@ -28,14 +28,18 @@ export interface TimedRecord<Type = string | null> {
 
 interface EventTimeOption<Value, Type> {
   /**
-   * Returns the time of an event: ms since the epoch, a `Date`, or an ISO 8601 text with a zone. It gets the value as readers get it, and must
-   * be pure. Streams, `delayMs` and the windows of derived views then go by that time in place of the record's timestamp. Their functions get it as
-   * `event.timestamp`, and a stream's records carry it on. The stored record keeps its own timestamp.
+   * Returns the time of an event: ms since the epoch as a number or a bigint, a `Date`, or an ISO 8601 text with a zone. It gets the value as
+   * readers get it, and must be pure. Streams, `delayMs` and derived views over the topic's events then go by that time in place of the record's
+   * timestamp. Their functions get it as `event.timestamp`, and a stream's records carry it on. The stored record keeps its own timestamp, which
+   * consumers and projections get. `table(topic)` does not use the option.
    *
-   * If it throws or returns no time, each of those views skips and lists the event. Its text is part of their code, so raise their versions
-   * when you add or change it.
+   * - If it throws or returns no time, each of those views skips and lists the event. Times before 1970 or after 9999 are refused in that way.
+   *   So are numbers from 1e8 to below 1e11, which look like seconds. For a time between 1970 and March 1973, return a `Date`.
+   * - Its text is part of the code of those views, so raise their versions when you add or change it.
+   * - Declare it on the first topic of a chain. A topic between a stream and a state may only repeat the `at` of that stream's source, and only
+   *   if it gets unchanged values: through `filter`, `keyBy`, `deduplicate` or `lateTo`.
    */
-  readonly at?: (value: Value, record: TimedRecord<Type>) => number | Date | string;
+  readonly at?: (value: Value, record: TimedRecord<Type>) => number | bigint | Date | string;
 }
 
 interface Declared {
