@@ -79,7 +79,7 @@ export const durationOption = (name: string, text: string): number => {
 
 /** Reads a time, as ms since 1970. `also` names other values that the option takes, for the message. */
 export const timeOption = (name: string, text: string, also = ''): number => {
-  const ms = parseTimeMs(text);
+  const ms = parseTimeMs(text, Date.now());
   if (ms === undefined) throw new UsageError(`${name} ${text}: ${also}${TIME_SYNTAX}`);
   return ms;
 };

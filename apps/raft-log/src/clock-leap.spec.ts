@@ -35,9 +35,14 @@ test.each([
 test.each([
   ['it is alone', []],
   ['no other node runs', [null, null]],
-  ['the other nodes run at the time of its logs', [365, 365]],
 ])('a node whose clock is a year ahead of its logs does not start if %s', async (_, peers) => {
   await expect(start([400, NaN, 365], peers)).rejects.toThrow(
     /says 2028-01-05T00:00:00.000Z, and the node's logs end at 2027-01-05T00:00:00.000Z\. .* by 365d, .*--clock-leap-max 366d$/,
+  );
+});
+
+test('a node whose clock is a year ahead of the running nodes is told to set it right', async () => {
+  await expect(start([365], [null, 365])).rejects.toThrow(
+    /The other nodes run at 2027-01-05T00:00:00.000Z, so set this machine's clock right$/,
   );
 });

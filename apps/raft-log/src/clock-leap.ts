@@ -37,14 +37,21 @@ export const refuseClockLeap = async (witnesses: LeapWitnesses, leapMsMax: numbe
     latest = Math.max(latest, await lastLogTimeOf(copy, witnesses));
     if (isNear(latest)) return;
   }
-  if (latest === 0 || (await witnesses.medians()).some(isNear)) return;
+  if (latest === 0) return;
+  const medians = await witnesses.medians();
+  if (medians.some(isNear)) return;
   const leapMs = clockMs - latest;
+  const running = medians.find((median) => median !== undefined);
+  const remedy =
+    running === undefined
+      ? 'If the clock is wrong, set it right. If the node was stopped for that long, ' +
+        `start it once with --clock-leap-max ${Math.ceil(leapMs / DAY_MS) + 1}d`
+      : `The other nodes run at ${new Date(running).toISOString()}, so set this machine's clock right`;
   throw new TidelineError(
     'not-ready',
     `this machine's clock says ${new Date(clockMs).toISOString()}, and the node's logs end at ${new Date(latest).toISOString()}. ` +
       `This start would move log time by ${roughDuration(leapMs)}, which is more than --clock-leap-max allows. That would end times to live ` +
-      'and fire timers, and log time never goes back. Nothing was changed. If the clock is wrong, set it right. If the node was ' +
-      `stopped for that long, start it once with --clock-leap-max ${Math.ceil(leapMs / DAY_MS) + 1}d`,
+      `and fire timers, and log time never goes back. Nothing was changed. ${remedy}`,
     { details: { clockTime: clockMs, logTime: latest } },
   );
 };

@@ -31,21 +31,29 @@ const describeDifference = (wrongClock: WrongClock, clocks: string): string => {
   );
 };
 
-/** Says how far log time is from the clock of this machine, and what follows. */
+const describeOutvoted = (wrongClock: WrongClock, clocks: string): string =>
+  `log time is ${distanceOf(wrongClock)} ${clocks}, and agrees with the other nodes' clocks, which outvote a wrong one. ` +
+  'Set the wrong clock right, before most of them are wrong';
+
+/** Says how far log time is from the clock of this machine. */
 export const clockDifference = (wrongClock: WrongClock): string =>
-  describeDifference(wrongClock, 'the clock of this machine');
+  `log time is ${distanceOf(wrongClock)} the clock of this machine: tideline cluster status says whether other clocks outvote it, and what to do`;
 
 /** One problem for all nodes whose clocks differ from log time by as much. */
-export const clockProblems = (beats: ReadonlyMap<NodeId, Beat>): ClusterStatus['problems'][number][] => {
+export const clockProblems = (beats: ReadonlyMap<NodeId, Beat>, nowMs: number): ClusterStatus['problems'][number][] => {
   const byDistance = new Map<string, { readonly wrongClock: WrongClock; readonly ids: NodeId[] }>();
   for (const [id, { wrongClock }] of beats) {
     if (wrongClock === null) continue;
     const distance = distanceOf(wrongClock);
     byDistance.set(distance, { wrongClock, ids: [...(byDistance.get(distance)?.ids ?? []), id] });
   }
+  const logNodes = [...beats.values()].filter(({ holds }) => holds.includes('log'));
+  const doMostAgree = 2 * logNodes.filter(({ wrongClock }) => wrongClock === null).length > logNodes.length;
   return [...byDistance.values()].map(({ wrongClock, ids }) => {
     const last = ids.pop()!;
     const clocks = ids.length === 0 ? `the clock of node ${last}` : `the clocks of nodes ${ids.join(', ')} and ${last}`;
-    return { code: 'wrong-clock', detail: describeDifference(wrongClock, clocks) };
+    // A node's clock may be right while the log of a partition that only this node has is ahead.
+    const isOutvoted = doMostAgree && Math.abs(wrongClock.clockTime - nowMs) > Math.abs(wrongClock.logTime - nowMs);
+    return { code: 'wrong-clock', detail: (isOutvoted ? describeOutvoted : describeDifference)(wrongClock, clocks) };
   });
 };

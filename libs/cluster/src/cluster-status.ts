@@ -137,7 +137,7 @@ export const clusterStatus = ({
       ...unsentProblems({ metadata, beats }),
       ...viewProblems(metadata, reported),
       ...fullDiskProblems(metadata, beats),
-      ...clockProblems(beats),
+      ...clockProblems(beats, nowMs),
       ...heldLogProblems(metadata, needs),
       ...trimmedKeyProblems(metadata),
     ],

@@ -16,6 +16,7 @@ export const PROBLEM_KINDS = {
   'disk-full': 'problem',
   'disk-nearly-full': 'problem',
   'group-stuck': 'problem',
+  'groups-many': 'warning',
   'home-too-small': 'problem',
   'index-missing': 'warning',
   'intake-filter': 'warning',

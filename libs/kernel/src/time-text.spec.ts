@@ -1,4 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
+import { systemClock, withMedian } from './clock.js';
 import { parseRequestTimeMs, parseTimeMs } from './time-text.js';
 
 const NOW = Date.UTC(2026, 2, 1, 12);
@@ -20,8 +21,8 @@ describe('a time', () => {
   });
 
   test('without a zone is in local time, and so is a bare date', () => {
-    expect(parseTimeMs('2026-07-01T09:30')).toBe(new Date(2026, 6, 1, 9, 30).getTime());
-    expect(parseTimeMs('2026-07-01')).toBe(new Date(2026, 6, 1).getTime());
+    expect(parseTimeMs('2026-07-01T09:30', NOW)).toBe(new Date(2026, 6, 1, 9, 30).getTime());
+    expect(parseTimeMs('2026-07-01', NOW)).toBe(new Date(2026, 6, 1).getTime());
   });
 
   test.each([
@@ -43,6 +44,15 @@ describe('a time', () => {
 });
 
 test("a bare date in a request is in UTC, whatever the server's zone", () => {
-  expect(parseRequestTimeMs('2026-03-01')).toBe(Date.UTC(2026, 2, 1));
-  expect(parseRequestTimeMs('2026-03-01T10:00Z')).toBe(Date.UTC(2026, 2, 1, 10));
+  expect(parseRequestTimeMs('2026-03-01', systemClock)).toBe(Date.UTC(2026, 2, 1));
+  expect(parseRequestTimeMs('2026-03-01T10:00Z', systemClock)).toBe(Date.UTC(2026, 2, 1, 10));
+});
+
+test("an age in a request counts from log time, and not from the machine's clock", () => {
+  expect(
+    parseRequestTimeMs(
+      '1h',
+      withMedian(systemClock, () => NOW),
+    ),
+  ).toBe(NOW - 3_600_000);
 });

@@ -1,4 +1,4 @@
-import { systemClock } from './clock.js';
+import { logTimeNow, systemClock, type Clock } from './clock.js';
 import { parseDurationMs } from './duration.js';
 import { TidelineError } from './errors.js';
 
@@ -13,19 +13,19 @@ const ISO_TIME =
  * Parses a time into ms since the epoch: ISO 8601 (in this process's zone if it has none), an age (`10m`, `2h ago`), or the ms themselves.
  * Returns undefined for any other text.
  */
-export const parseTimeMs = (text: string, nowMs: number = systemClock.wallMs()): number | undefined => {
+export const parseTimeMs = (text: string, nowMs: number): number | undefined => {
   const given = text.trim();
   const ms = /^\d{1,16}$/.test(given) ? Number(given) : (isoTimeMs(given) ?? timeAgoMs(given, nowMs));
   return ms !== undefined && Number.isSafeInteger(ms) && ms >= 0 ? ms : undefined;
 };
 
-/** Parses a time in a request. Clients may not know the server's zone, so a date without a time is UTC, as in JavaScript. */
-export const parseRequestTimeMs = (text: string): number | undefined =>
-  parseTimeMs(/^\s*\d{4}-\d\d-\d\d\s*$/.test(text) ? `${text.trim()}T00:00Z` : text);
+/** Parses a time in a request. An age counts from log time. Clients may not know the server's zone, so a date without a time is UTC, as in JavaScript. */
+export const parseRequestTimeMs = (text: string, clock: Clock): number | undefined =>
+  parseTimeMs(/^\s*\d{4}-\d\d-\d\d\s*$/.test(text) ? `${text.trim()}T00:00Z` : text, logTimeNow(clock));
 
 /** Converts a time argument of the client to ms since the epoch. @throws TidelineError `bad-request` */
 export const timeMsOf = (time: Date | number | string, name: string): number => {
-  const ms = typeof time === 'string' ? parseTimeMs(time) : Math.max(0, Number(time));
+  const ms = typeof time === 'string' ? parseTimeMs(time, logTimeNow(systemClock)) : Math.max(0, Number(time));
   if (ms !== undefined && Number.isSafeInteger(ms)) return ms;
   throw new TidelineError('bad-request', `${name} is ${TIME_SYNTAX}`, { details: { parameter: name } });
 };

@@ -158,7 +158,7 @@ test('--kafka-offsets-retention holds for the groups that exist already, and cli
 test('at the limit a new group is refused with the way to delete one, and the others go on', async () => {
   const gateway = await startTestGateway({
     topics: [{ name: 'default' }, { name: TOPIC }],
-    limits: { keptGroupsMax: 2 },
+    limits: { keptGroupsMax: 2, kafkaOffsetsRetentionMs: 500 },
     viewQuery: (log) => {
       const host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler });
       cleanups.push(() => host.close());
@@ -177,6 +177,8 @@ test('at the limit a new group is refused with the way to delete one, and the ot
     code: 'no-room',
     message: expect.stringMatching(/at most 2 consumer groups.*tideline group delete/),
   });
+  const status = async (): Promise<string> => (await fetch(`${gateway.url}/v1/cluster`)).text();
+  await untilTrue('the warning', async () => /groups-many.*there are 2 consumer groups/s.test(await status()));
   expect([await reset('c'), await reset('a')]).toEqual([409, 200]);
   await call('DELETE', '/v1/groups/b');
   expect(await reset('c')).toBe(200);

@@ -1,5 +1,5 @@
 import { pendingPrefixOf } from '#groups';
-import { GROUPS_TOPIC, TidelineError, isTidelineError, logTimeNow, mapInTurns } from '#kernel';
+import { GROUPS_TOPIC, TidelineError, isTidelineError, logTimeNow, mapInTurns, type ClusterProblem } from '#kernel';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import type { SystemServices } from '../service/system-services.js';
 import type { GroupLeadership } from './group-leadership.js';
@@ -19,6 +19,10 @@ interface GroupRetentionParts {
   readonly time: GatewayTime;
 }
 
+const adviceAt = (limit: number): string =>
+  `a cluster keeps at most ${limit} consumer groups, and each stays until it is deleted: ` +
+  'find unused ones with `tideline group list`, and remove them with `tideline group delete GROUP`';
+
 const isKept = ({ record }: ListedGroup): boolean => record.usedBy !== 'kafka';
 
 /**
@@ -31,6 +35,8 @@ const isKept = ({ record }: ListedGroup): boolean => record.usedBy !== 'kafka';
 export class GroupRetention {
   /** The groups that stay: those of the last listing, and one for each call of `admit` since. Only a new listing refuses a group. */
   private keptCountMax = 0;
+  /** The groups that stayed at the last sweep. */
+  private keptCount = 0;
   private sweptAtMs = Number.NEGATIVE_INFINITY;
   private cancelNext = (): void => undefined;
   private isClosed = false;
@@ -49,6 +55,13 @@ export class GroupRetention {
     this.cancelNext();
   }
 
+  /** Warns long before the limit, because an application that makes up a group's name at each start gets there slowly. */
+  get problems(): readonly ClusterProblem[] {
+    const limit = this.parts.limits.keptGroupsMax;
+    if (2 * this.keptCount < limit) return [];
+    return [{ code: 'groups-many', detail: `there are ${this.keptCount} consumer groups, and ${adviceAt(limit)}` }];
+  }
+
   /** Checks that the group exists, or that there is room for one more that stays. @throws (rejects) TidelineError `no-room` */
   async admit(group: string): Promise<void> {
     const { store, limits } = this.parts;
@@ -56,12 +69,9 @@ export class GroupRetention {
     if (this.keptCountMax++ < limit || (await store.read(group)).version > 0) return;
     this.keptCountMax = (await store.list()).filter(isKept).length;
     if (this.keptCountMax++ < limit) return;
-    throw new TidelineError(
-      'no-room',
-      `group ${group} cannot be created, because a cluster keeps at most ${limit} consumer groups, and each stays until it is deleted: ` +
-        'find unused ones with `tideline group list`, and remove them with `tideline group delete GROUP`',
-      { details: { limit } },
-    );
+    throw new TidelineError('no-room', `group ${group} cannot be created, because ${adviceAt(limit)}`, {
+      details: { limit },
+    });
   }
 
   private async sweepIfDue(): Promise<void> {
@@ -76,7 +86,8 @@ export class GroupRetention {
   private async sweep(): Promise<void> {
     const { system, store, leadership, limits } = this.parts;
     const groups = await store.list();
-    this.keptCountMax = groups.filter(isKept).length;
+    this.keptCount = groups.filter(isKept).length;
+    this.keptCountMax = this.keptCount;
     const expiring = groups.filter(({ hasExpiry }) => hasExpiry);
     await mapInTurns(expiring, ({ group }) => store.read(group), WRITES_AT_ONCE);
     const empty = groups.filter((each) => !isKept(each) && each.record.members.length === 0);

@@ -164,7 +164,7 @@ export class Groups {
         PROBLEMS_WAIT_MS,
         find().catch(() => undefined),
       );
-    return this.knownProblems;
+    return [...this.knownProblems, ...this.retention.problems];
   }
 
   /** @throws (rejects) TidelineError `forbidden` · `unknown-topic` · `unknown-partition` · `unsupported-version` */

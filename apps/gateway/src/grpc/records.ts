@@ -6,7 +6,7 @@ import { writeFields, writeOptionsOf } from './entries.js';
 import { appliedMessage, listOf, messageCheck, name, recordMessage, recordOf, type GivenRecord } from './messages.js';
 import { reading, writing, type Methods } from './method.js';
 
-export const recordMethods = ({ writes, records, limits }: ProtocolServices): Methods => {
+export const recordMethods = ({ writes, records, limits, time }: ProtocolServices): Methods => {
   const checkAppend = messageCheck({ topic: name, records: listOf<GivenRecord>(), ...writeFields });
   const checkRead = messageCheck({ topic: name, ...fetchParameters(limits) });
   return {
@@ -22,7 +22,7 @@ export const recordMethods = ({ writes, records, limits }: ProtocolServices): Me
     }),
     Read: reading(async (caller, message) => {
       const { topic, partition, from, ...options } = checkRead(message);
-      const page = await records.readReserved(caller, { topic, partition }, parseStart(from), options);
+      const page = await records.readReserved(caller, { topic, partition }, parseStart(from, time.clock), options);
       return { ...page, records: page.records.map((record) => recordMessage(record, partition)) };
     }),
   };

@@ -33,7 +33,7 @@ export const streamMethods = (services: ProtocolServices): Streams => {
   return {
     Tail: async (user, request): Promise<Source<TailedRecord>> => {
       const given = checkTail(withPosition(request));
-      const stream = await services.tail(user, tailOf(given.topic, given, services.limits));
+      const stream = await services.tail(user, tailOf(given.topic, given, services));
       return {
         stream,
         messageOf: ({ partition, record }) => ({

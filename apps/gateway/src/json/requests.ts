@@ -9,13 +9,14 @@ import {
   asLogTime,
   asOffset,
   type LogTime,
+  type Clock,
 } from '#kernel';
 import { consistencyOf, type Consistency, type ScanRequest } from '#view-reads';
 import type { KeyCondition } from '#wire';
 import type { Moment } from '../service/history/entry-history.js';
 import type { EntryCommand } from '../service/records/commands.js';
 import { entityTag, writeCondition } from '../service/records/entry-precondition.js';
-import type { GatewayLimits } from '../service/gateway-options.js';
+import { type GatewayLimits, type GatewayTime } from '../service/gateway-options.js';
 import { byElements, parseConditions } from '../service/records/member-conditions.js';
 import type { EntryFilter } from '../service/reads/entry-search.js';
 import type { RecordQuery } from '../service/records/record-filter.js';
@@ -90,16 +91,16 @@ const minOffsetOf = (given: string): StreamPosition | ReturnType<typeof asOffset
 };
 
 /** @throws TidelineError `bad-request` */
-export const momentOf = (at: string): Moment => {
+export const momentOf = (at: string, clock: Clock): Moment => {
   if (/^\d{1,16}$/.test(at) && Number.isSafeInteger(Number(at))) return { offset: asOffset(Number(at)) };
-  const time = parseRequestTimeMs(at) ?? reject('at', `is an offset, ${TIME_SYNTAX}`);
+  const time = parseRequestTimeMs(at, clock) ?? reject('at', `is an offset, ${TIME_SYNTAX}`);
   return { time: asLogTime(time) };
 };
 
 /** @throws TidelineError `bad-request` */
-export const timeOf = (given: string | undefined, name: string): LogTime | null => {
+export const timeOf = (given: string | undefined, name: string, clock: Clock): LogTime | null => {
   if (given === undefined) return null;
-  return asLogTime(parseRequestTimeMs(given) ?? reject(name, `is ${TIME_SYNTAX}, or milliseconds since 1970`));
+  return asLogTime(parseRequestTimeMs(given, clock) ?? reject(name, `is ${TIME_SYNTAX}, or milliseconds since 1970`));
 };
 
 const raw = flag(
@@ -194,17 +195,15 @@ export const entryFilterParameters = {
 };
 
 /** Returns null if nothing is filtered. @throws TidelineError `bad-request` */
-export const entryFilterOf = ({
-  where,
-  elements,
-  contains,
-  valuesAt,
-}: Given<typeof entryFilterParameters>): EntryFilter | null =>
+export const entryFilterOf = (
+  { where, elements, contains, valuesAt }: Given<typeof entryFilterParameters>,
+  clock: Clock,
+): EntryFilter | null =>
   where || contains || valuesAt !== undefined
     ? {
         where: where ? (elements ? byElements(parseConditions(where)) : parseConditions(where)) : null,
         contains: contains ? Buffer.from(contains) : null,
-        valuesAt: timeOf(valuesAt, 'valuesAt'),
+        valuesAt: timeOf(valuesAt, 'valuesAt', clock),
       }
     : null;
 
@@ -256,10 +255,14 @@ const afterOf = (given: string | undefined): StreamPosition | null =>
   given ? parsePosition(given, 'Last-Event-ID') : null;
 
 /** `lastEventId` wins over `from`. @throws TidelineError `bad-request` · `key-too-large` */
-export const tailOf = (topic: string, asked: Given<typeof tailParameters>, limits: GatewayLimits): TailRequest => ({
+export const tailOf = (
+  topic: string,
+  asked: Given<typeof tailParameters>,
+  { limits, time }: { readonly limits: GatewayLimits; readonly time: GatewayTime },
+): TailRequest => ({
   topic,
   partition: asked.partition ?? null,
-  start: parseStart(asked.from),
+  start: parseStart(asked.from, time.clock),
   after: afterOf(asked.lastEventId),
   effects: asked.effects,
   ...recordQueryOf(asked, limits),
@@ -277,12 +280,12 @@ export const searchParameters = {
 export const searchOf = (
   topic: string,
   asked: Given<typeof searchParameters>,
-  limits: GatewayLimits,
+  { limits, time }: { readonly limits: GatewayLimits; readonly time: GatewayTime },
 ): SearchRequest => ({
   topic,
   partition: asked.partition ?? null,
-  from: timeOf(asked.from, 'from'),
-  to: timeOf(asked.to, 'to'),
+  from: timeOf(asked.from, 'from', time.clock),
+  to: timeOf(asked.to, 'to', time.clock),
   limit: asked.limit,
   cursor: asked.cursor ? parsePosition(asked.cursor, 'cursor') : null,
   ...recordQueryOf(asked, limits),

@@ -134,7 +134,7 @@ export class Patterns {
     context: TcpContext,
   ): Promise<AsyncIterable<object>> {
     const { services } = this;
-    const stream = await services.tail(this.userOf(context), tailOf(given.topic, given, services.limits));
+    const stream = await services.tail(this.userOf(context), tailOf(given.topic, given, services));
     const first = given.positions ? [{ position: stream.positionText }] : [];
     return mapped(stream, first, ({ partition, record }) => ({
       position: stream.positionText,

@@ -66,7 +66,9 @@ export const entryOperations = (services: ProtocolServices) => {
     const { view, key, at, archived } = query;
     const asked = [user, view, key, consistencyAsked(query), query.timeoutMs] as const;
     if (at === undefined) return archived ? reads.getOrRemoved(...asked) : reads.get(...asked);
-    return archived ? reject('archived', 'does not go with at') : history.at(user, view, key, momentOf(at));
+    return archived
+      ? reject('archived', 'does not go with at')
+      : history.at(user, view, key, momentOf(at, services.time.clock));
   };
   return [
     operation({

@@ -76,7 +76,7 @@ export const groupOperations = (services: ProtocolServices) => {
       run: async ({ group, topic, partition, to }, { user }) => {
         groups.allow(user, group);
         user.allowAll('read', topic);
-        const start = parseStart(to);
+        const start = parseStart(to, services.time.clock);
         const partitions = partition === undefined ? partitionsOf(await topics.topic(topic)) : [partition];
         const offsets = partitions.map(async (each) => {
           const place = { topic, partition: each };

@@ -119,7 +119,11 @@ export const listOperations = (services: ProtocolServices) => {
       },
       run: async ({ view, ...query }, { user, reserve }) => {
         const { values, timeoutMs } = query;
-        const [scan, consistency, filter] = [scanOf(query, limits), consistencyAsked(query), entryFilterOf(query)];
+        const [scan, consistency, filter] = [
+          scanOf(query, limits),
+          consistencyAsked(query),
+          entryFilterOf(query, services.time.clock),
+        ];
         if (filter !== null) await reserve(limits.scanBytesMax);
         const page = await (filter === null
           ? reads.scan(user, view, scan, consistency, timeoutMs)

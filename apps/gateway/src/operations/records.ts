@@ -54,7 +54,7 @@ export const recordOperations = (services: ProtocolServices) => {
       },
       run: async ({ topic, partition, from, ...options }, caller) => {
         const target = { topic, partition };
-        const page = await records.readReserved(caller, target, parseStart(from), options);
+        const page = await records.readReserved(caller, target, parseStart(from, services.time.clock), options);
         return {
           json: await pageToJson(page, partition, services.jsonCheckOf(topic)),
           reflects: { offset: asOffset(page.nextOffset - 1), ...topics.leaderOf(target) },
@@ -74,7 +74,7 @@ export const recordOperations = (services: ProtocolServices) => {
         ),
       },
       run: async ({ topic, ...query }, { user, reserve }) => {
-        const asked = searchOf(topic, query, limits);
+        const asked = searchOf(topic, query, services);
         await reserve(limits.scanBytesMax);
         return { json: await searchToJson(await search.page(user, asked), services.jsonCheckOf(topic)) };
       },

@@ -230,7 +230,7 @@ export const topicOperations = (services: ProtocolServices) => {
       },
       run: async ({ topic, before, partition }, { user }) => {
         user.allowAll('admin', topic);
-        const start = parseStart(before);
+        const start = parseStart(before, services.time.clock);
         const numbers = partition === undefined ? partitionsOf(await topics.topic(topic)) : [partition];
         if (start.kind === 'offset' && numbers.length > 1)
           return reject('partition', 'is needed with an offset, since each partition has its own offsets');

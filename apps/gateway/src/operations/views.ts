@@ -123,8 +123,8 @@ export const viewOperations = (services: ProtocolServices) => {
         const page = await reads.archive(user, {
           view,
           key: key === undefined ? null : keyOf(key, encoding, limits),
-          from: timeOf(from, 'from'),
-          to: timeOf(to, 'to'),
+          from: timeOf(from, 'from', services.time.clock),
+          to: timeOf(to, 'to', services.time.clock),
           newestFirst,
           limit,
           cursor: cursor || null,

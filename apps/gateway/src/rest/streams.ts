@@ -37,7 +37,6 @@ const EXPORT_TYPE = 'application/vnd.tideline.view-export';
 
 /** Registers tails and watches as Server-Sent Events, and the export of a view. */
 export const registerStreamRoutes = (fastify: RestServer, services: ProtocolServices): void => {
-  const { limits } = services;
   const { clock, scheduler } = services.time;
 
   /** Starts a stream and sends its items. An error before the start is an ordinary HTTP answer. */
@@ -96,7 +95,7 @@ export const registerStreamRoutes = (fastify: RestServer, services: ProtocolServ
       response: { 200: events('Events: record (id is the position, data is a Record), end (data is a Problem)') },
     },
     handler: async ({ user, params: { topic }, query, headers }, reply) => {
-      const asked = tailOf(topic, withLastEventId(query, headers), limits);
+      const asked = tailOf(topic, withLastEventId(query, headers), services);
       return send(
         reply,
         topic,

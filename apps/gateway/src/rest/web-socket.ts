@@ -83,8 +83,8 @@ export const withLastEventId = <Query extends { readonly lastEventId?: string }>
   return lastEventId === undefined ? query : { ...query, lastEventId: String(lastEventId) };
 };
 
-const askedOf = ({ limits }: ProtocolServices, { params, query, headers }: FastifyRequest): TailRequest =>
-  tailOf((params as { topic: string }).topic, withLastEventId(query as TailQuery, headers), limits);
+const askedOf = (services: ProtocolServices, { params, query, headers }: FastifyRequest): TailRequest =>
+  tailOf((params as { topic: string }).topic, withLastEventId(query as TailQuery, headers), services);
 
 /**
  * Tails over WebSocket, at the path of the SSE ones and with the same parameters. Messages are `{"position": …, "record": {…}}`; the last one

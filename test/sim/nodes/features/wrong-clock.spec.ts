@@ -40,8 +40,12 @@ test(
     const written = (await client.fetch('default', { from: 0 })).records;
     expect(written.map(({ timestamp }) => Math.abs(timestamp - Date.now()) < 5000)).toEqual([true, true]);
     await pause(2000);
+    expect(await call(node, '/v1/views/default/entries/a?at=1s')).toBe(1);
     expect((await call<Cluster>(node, '/v1/cluster')).problems).toMatchObject([
-      { code: 'wrong-clock', detail: expect.stringMatching(/^log time is 1h behind the clock of node 3\./) },
+      {
+        code: 'wrong-clock',
+        detail: expect.stringMatching(/^log time is 1h behind the clock of node 3, and agrees with the other/),
+      },
     ]);
   }),
 );

@@ -1,7 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { asOffset } from '#kernel';
-import { formatPosition, parsePosition, parseStart } from './stream-position.js';
+import { asOffset, systemClock } from '#kernel';
+import { formatPosition, parsePosition, parseStart as parseStartBy } from './stream-position.js';
+
+const parseStart = (text: string) => parseStartBy(text, systemClock);
 
 describe('a stream position', () => {
   test('is unchanged by formatting and parsing', () => {

@@ -1,4 +1,4 @@
-import { TIME_SYNTAX, TidelineError, asOffset, parseRequestTimeMs, type Offset } from '#kernel';
+import { TIME_SYNTAX, TidelineError, asOffset, parseRequestTimeMs, type Offset, type Clock } from '#kernel';
 
 /**
  * A reader's position: the last offset that it has seen in each partition, written as `partition:offset` with commas (`0:12,1:7`).
@@ -45,12 +45,12 @@ export type StreamStart =
   | { readonly kind: 'time'; readonly time: number };
 
 /** @throws TidelineError `bad-request` */
-export const parseStart = (text: string): StreamStart => {
+export const parseStart = (text: string, clock: Clock): StreamStart => {
   if (text === 'earliest' || text === 'latest') return { kind: text };
   if (/^\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text))) {
     return { kind: 'offset', offset: asOffset(Number(text)) };
   }
-  const time = parseRequestTimeMs(text);
+  const time = parseRequestTimeMs(text, clock);
   if (time === undefined) {
     const message = `from is earliest, latest, an offset, ${TIME_SYNTAX}; not ${JSON.stringify(text.slice(0, 80))}`;
     throw new TidelineError('bad-request', message, { details: { parameter: 'from' } });
