@@ -4,23 +4,23 @@ import { batchFirstOffset, batchGroup, batchLogTime, batchTerm, retimedSendTimes
 import { isReservedKey } from '../projection/definition.js';
 import { noteStart, startOf } from '../projection/version-start.js';
 import { CLOCK_NOTE, SEND_TIMES_NOTE, clockNoteOf, type ClockNote } from './clock-note.js';
-import type { Spans } from './large-states.js';
-import { PUNCTUAL_MS, type PartitionTimeState } from './partition-time.js';
+import type { Span, Spans } from './large-states.js';
+import { AHEAD_MS_MAX, PUNCTUAL_MS, type PartitionTimeState } from './partition-time.js';
 import { shownEntry } from './stored-states.js';
 import { noteStream, streamNoteOf, type StreamNote } from './stream-note.js';
 
 /*
  * Gives the saved state of a projection or a stream new times, for a reset of log time (libs/kernel time-reset.ts). It needs none of the
- * user's code, so it changes only the times that Tideline itself has stored.
+ * user's code, so it changes only the times that Tideline itself has stored, and none within a column or a user's state.
  */
 
-type Form = 'none' | 'spans' | 'deduplicate' | 'join' | 'fold';
+type Form = 'none' | 'sessions' | 'windows' | 'deduplicate' | 'join' | 'fold';
 
 /** The forms of a stream's states, by the first word of its shape. */
 const FORMS: Readonly<Record<string, Form>> = {
   none: 'none',
-  sessions: 'spans',
-  windows: 'spans',
+  sessions: 'sessions',
+  windows: 'windows',
   deduplicate: 'deduplicate',
   joinWithin: 'join',
 };
@@ -101,7 +101,7 @@ class RetimedStream {
     if (isHiddenKey(key)) return null;
     if (form === 'fold') return this.timerOf(logTime, expiresAt);
     if (contentType !== JSON_TYPE) return null;
-    if (form === 'spans') return this.spansOf(entry);
+    if (form === 'sessions' || form === 'windows') return this.spansOf(entry, form);
     const backMs = logTime - this.timeOf(logTime);
     if (backMs === 0) return null;
     const members = JSON.parse(entry.value.toString()) as unknown[];
@@ -123,17 +123,48 @@ class RetimedStream {
     return isFromBefore && expiresAt - now < backMs ? { expiresAt: expiresAt - backMs } : null;
   }
 
-  /** A key's clock that is in the future would make its punctual events late. A span that begins in the future waits for its time. */
-  private spansOf({ value, expiresAt }: Entry): Change | null {
-    const { present } = this.reset;
+  /** A key's clock that is in the future would make its punctual events late, and a span of the wrong date would wait for that date. */
+  private spansOf({ value, expiresAt }: Entry, form: 'sessions' | 'windows'): Change | null {
+    const { present, backMs } = this.reset;
     const spans = JSON.parse(value.toString()) as Spans;
-    if (spans.clock <= present + PUNCTUAL_MS) return null;
-    const { closed: _closed, ...rest } = spans;
-    const waits = spans.open.length > 0 && spans.open[0].start > present + PUNCTUAL_MS;
-    return {
-      value: Buffer.from(JSON.stringify({ ...rest, clock: present })),
-      ...(waits && { expiresAt: expiresAt! }),
-    };
+    const open = spans.open.map((span) => (form === 'sessions' ? this.sessionOf(span) : this.windowOf(span)));
+    const isAhead = spans.clock > present + PUNCTUAL_MS;
+    if (!isAhead && open.every((span, at) => span === spans.open[at])) return null;
+    const hasWrongClock = this.isWrong(spans.clock);
+    const clock = Math.min(present, spans.clock - (hasWrongClock ? backMs : 0));
+    const state: Spans = { ...(!isAhead && spans), clock, open: open.toSorted((a, b) => a.end - b.end) };
+    const change = { value: Buffer.from(JSON.stringify(state)) };
+    if (open.length === 0) return change;
+    // A stream whose own time is right has set the timer for the wrong date.
+    if (open[0] !== spans.open[0])
+      return this.isWrong(expiresAt!, 0) ? { ...change, expiresAt: expiresAt! - backMs } : change;
+    // A window that is longer than the leap still gets punctual events, so it ends on its date.
+    return form === 'windows' && hasWrongClock && open[0].end > present ? { ...change, expiresAt: expiresAt! } : change;
+  }
+
+  /** Whether the span between these times reaches into the future, and has a time that the wrong clock has shown. */
+  private isWrong(end: number, start = end): boolean {
+    const { present, gap, end: latest } = this.reset;
+    return end > Math.max(present + PUNCTUAL_MS, gap.until - AHEAD_MS_MAX) && start <= latest + AHEAD_MS_MAX;
+  }
+
+  /** A session moves with log time, so the key's next event prolongs it or begins another, as if the clock had been right. */
+  private sessionOf(span: Span): Span {
+    if (!this.isWrong(span.end)) return span;
+    const { backMs } = this.reset;
+    const end = span.end - backMs;
+    return { ...span, start: this.isWrong(span.start) ? span.start - backMs : Math.min(span.start, end), end };
+  }
+
+  /**
+   * A window keeps its start, since the right window of its events may have been sent. It gets no further events, so it ends by the present.
+   * A timer that has fired in the rest of the log still fires there, and no other does.
+   */
+  private windowOf(span: Span): Span {
+    const { present, backMs } = this.reset;
+    const { start, end } = span;
+    const hasWrongDate = this.isWrong(end, start) && start > Math.max(present, end - backMs);
+    return hasWrongDate ? { ...span, end: Math.min(end - backMs, present) } : span;
   }
 
   private waitingOf(old: Buffer): Buffer {
