@@ -2,7 +2,8 @@ import { Presets, SingleBar } from 'cli-progress';
 
 /** A bar with rate and ETA on a terminal, a plain line now and then elsewhere. */
 export interface Progress {
-  update(done: number): void;
+  /** `total` corrects the one that the progress has begun with. */
+  update(done: number, total?: number): void;
   finish(): void;
 }
 
@@ -10,7 +11,12 @@ const LINE_EVERY_MS = 2000;
 const duration = (seconds: number): string =>
   seconds < 90 ? `${Math.max(0, Math.round(seconds))} s` : `${Math.round(seconds / 60)} min`;
 
-export const startProgress = (label: string, total: number, out: NodeJS.WriteStream = process.stderr): Progress => {
+export const startProgress = (
+  label: string,
+  firstTotal: number,
+  out: NodeJS.WriteStream = process.stderr,
+): Progress => {
+  let total = firstTotal;
   const began = performance.now();
   const rate = (done: number): number => done / Math.max(0.001, (performance.now() - began) / 1000);
   if (out.isTTY) {
@@ -24,11 +30,13 @@ export const startProgress = (label: string, total: number, out: NodeJS.WriteStr
       Presets.legacy,
     );
     bar.start(total, 0, { rate: '–', left: '–' });
-    const show = (done: number): void =>
+    const show = (done: number, newTotal = total): void => {
+      bar.setTotal((total = newTotal));
       bar.update(done, {
         rate: Math.round(rate(done)).toLocaleString('en-US'),
         left: duration((total - done) / Math.max(1, rate(done))),
       });
+    };
     return { update: show, finish: () => bar.stop() };
   }
   let last = began;
@@ -40,8 +48,8 @@ export const startProgress = (label: string, total: number, out: NodeJS.WriteStr
     );
   };
   return {
-    update: (done) => {
-      latest = done;
+    update: (done, newTotal = total) => {
+      [latest, total] = [done, newTotal];
       if (performance.now() - last < LINE_EVERY_MS) return;
       last = performance.now();
       print();

@@ -1,7 +1,14 @@
 import { expect, test } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster } from '#api';
-import { SourceConnection, restoreBackup, takeBackup, verifyBackup, verifyNodeDirectory } from '#backup';
+import {
+  SourceConnection,
+  restoreBackup,
+  takeBackup,
+  verifyBackup,
+  verifyNodeDirectory,
+  type BackupSource,
+} from '#backup';
 import { TidelineClient } from '#client';
 import { systemScheduler } from '#kernel';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
@@ -63,7 +70,7 @@ class Accident {
   }
 
   /** A program whose clock is as wrong as log time saves what every earlier release saves. */
-  async backUp({ clockAheadMs = 0, root = ROOT, unsaved = [] as readonly string[] } = {}): Promise<void> {
+  async backUp({ clockAheadMs = 0, root = ROOT, unsaved = [] as readonly string[], readMs = 0 } = {}) {
     const clock = { ...this.cluster.simulation.clock, wallMs: () => this.rightMs() + clockAheadMs };
     const time = { clock, scheduler: systemScheduler };
     const addresses = this.nodes.map(({ nativeAddress }) => nativeAddress);
@@ -74,10 +81,21 @@ class Accident {
       credentials: null,
       patienceMs: 10_000,
     });
-    const result = await takeBackup({ ...time, fs: this.backup, root, source: connection.source });
+    const readSnapshot: BackupSource['readSnapshot'] = async (request) => {
+      await pause(readMs);
+      return connection.source.readSnapshot(request);
+    };
+    let offsets = 0;
+    const progress = (label: string) => ({
+      update: (done: number) => void (offsets = Math.max(offsets, label.endsWith('(offsets)') ? done : 0)),
+      finish: () => undefined,
+    });
+    const source = { ...connection.source, readSnapshot };
+    const result = await takeBackup({ ...time, fs: this.backup, root, source, progress });
     expect(result.unsaved.map(({ name }) => name)).toEqual(unsaved);
     connection.close();
     expect(await verifyBackup({ fs: this.backup, root })).toMatchObject({ ok: true });
+    return { ...result, offsets };
   }
 
   /** Replaces the cluster with a restored one of as many nodes. */
@@ -184,7 +202,7 @@ for (const [leap, aheadMs] of Object.entries(LEAPS))
         const answer = await increment();
         await pause(5_000);
         const forwarded = await accident.values('gone', 2);
-        await accident.backUp();
+        expectAbout((await accident.backUp()).aheadMs, aheadMs);
 
         const { timeReset } = await accident.restore();
         expect(timeReset).toMatchObject({ earlierBackMs: 0, recomputed: [], lacksStates: false });
@@ -210,7 +228,10 @@ for (const [leap, aheadMs] of Object.entries(LEAPS))
         expect(await increment()).toBe(answer);
         expect(await call(accident.node, '/v1/views/locks/entries/count')).toBe(1);
 
-        await accident.backUp({ root: '/later' });
+        const later = await accident.backUp({ root: '/later' });
+        expect(later.aheadMs).toBe(0);
+        // The progress leaves out the offsets that the restore has skipped.
+        expect(later.offsets).toBeLessThan(10_000);
         expect(await accident.restore({ root: '/later' })).toMatchObject({ timeReset: null, notes: [] });
         await checkEntries();
         client = await accident.connect();
@@ -347,6 +368,11 @@ test(
     await accident.leap(YEAR);
     await tap(accident, 'meanwhile');
     await accident.backUp();
+    const wrongDay = new Date(until + YEAR).toISOString().slice(0, 10);
+    const leftOut = new RegExp(`--until takes a log time.*from the leap on.*${wrongDay}.* to ${wrongDay}.*left out`);
+    // A time after the wrong start, by the right clock, has the same state as one before it.
+    expect((await accident.restore({ until: Date.now() })).notes).toEqual([expect.stringMatching(leftOut)]);
+    expect(await accident.values('visits')).toMatchObject([{ key: 'before' }]);
     expect(await accident.restore({ until })).toMatchObject({ deviations: [] });
     expect(await accident.keys('online')).toEqual(['early', 'lasting']);
     await tap(accident, 'after');
@@ -397,6 +423,108 @@ for (const [leap, aheadMs] of Object.entries({
       expect(await accident.problems()).toEqual([]);
     }),
   );
+
+const LOGS = `
+  import { z } from 'zod';
+  import { count, events, expiring, topic } from 'tideline/views';
+  const log = (name) => topic(name, { events: { event: z.any() }, view: { kind: 'none' } });
+  export const beats = log('beats');`;
+const TIMERS = `
+  export const silent = events(beats)
+    .fold({ initial: 0, on: (n, ms) => expiring(n + 1, ms), expired: (n, { key, emit }) => (emit(key), null) })
+    .to(log('silent'), { name: 'silent', version: 1 });`;
+
+const timersOf = (count: number, firstMs: number, everyMs: number): Record<string, number> =>
+  Object.fromEntries(Array.from({ length: count }, (_, at) => [`timer-${at}`, firstMs + at * everyMs]));
+
+test(
+  'a stream whose time follows the leap only during the backup repeats no result',
+  onSeededNodes(async (cluster) => {
+    const accident = new Accident(cluster, { views: LOGS + TIMERS });
+    await accident.start();
+    await pause(5_000);
+    await accident.leap(YEAR);
+    // The timestamps are right, so the stream takes the events for a history until the topic has been quiet for a while.
+    const timers = timersOf(10, 20_000, 7_000);
+    await beat(accident, timers);
+    await accident.backUp({ readMs: 15_000 });
+    expect(await accident.values('silent')).toEqual(Object.keys(timers));
+    await accident.restore();
+    await pause(MINUTE);
+    expect(await accident.values('silent')).toEqual(Object.keys(timers));
+  }),
+);
+
+test(
+  "timers that fire during the backup send their records once, although their target's log time is behind their source's",
+  onSeededNodes(async (cluster) => {
+    const launch = { views: LOGS };
+    const accident = new Accident(cluster, launch);
+    await accident.start();
+    await pause(5_000);
+    await accident.leap(YEAR);
+    launch.views += TIMERS;
+    await accident.node.stop();
+    await cluster.ready([cluster.launch(accident.node.name, 0, [], launch.views)]);
+    await beat(accident, { first: 1 });
+    await untilTrue('the first timer', async () => (await accident.values('silent')).length > 0, MINUTE);
+    const timers = timersOf(40, 1_000, 700);
+    await beat(accident, timers);
+    await accident.backUp();
+    for (const resetsTime of [true, false]) {
+      await accident.restore({ resetsTime });
+      await pause(20_000);
+      expect(await accident.values('silent')).toEqual(['first', ...Object.keys(timers)]);
+    }
+  }),
+);
+
+test(
+  'sessions and windows that events of the wrong date have opened close in their usual time, and count later events rightly',
+  onSeededNodes(async (cluster) => {
+    const views = `${LOGS}
+      const into = (chain, name) => chain.to(log(name), { name, version: 1 });
+      export const visits = into(events(beats).sessions(60_000, { n: count() }), 'visits');
+      export const sums = into(events(beats).finalWindows({ sizeMs: 60_000 }, { n: count() }), 'sums');`;
+    const accident = new Accident(cluster, { views });
+    const send = async (keys: readonly string[], timestamp: number): Promise<void> => {
+      const client = await accident.connect();
+      await client.append(
+        'beats',
+        keys.map((key) => ({ key, type: 'event', value: '1', timestamp })),
+      );
+      await client.close();
+    };
+    await accident.start();
+    await pause(5_000);
+    await accident.restartWith(YEAR);
+    await pause(MINUTE - (Date.now() % MINUTE));
+    const wrongMs = Date.now() + YEAR;
+    await send(['ann', 'bob'], wrongMs);
+    await pause(12_000);
+    await accident.restartWith(0);
+    await accident.backUp();
+
+    await accident.restore();
+    const rightMs = Date.now();
+    await send(['bob'], rightMs);
+    await pause(80_000);
+    const visits = await accident.values<{ start: number }>('visits');
+    expect(visits).toMatchObject([
+      { key: 'ann', n: 1 },
+      { key: 'bob', n: 2, end: rightMs },
+    ]);
+    for (const { start } of visits) expectAbout(start, wrongMs - YEAR + 10_000, 20_000);
+    const sums = await accident.values<{ key: string; n: number; windowStart: string }>('sums');
+    const minuteOf = (ms: number): number => Math.floor(ms / MINUTE);
+    expect(sums.map(({ key, n, windowStart }) => [key, minuteOf(Date.parse(windowStart)), n]).sort()).toEqual([
+      ['ann', minuteOf(wrongMs), 1],
+      ['bob', minuteOf(rightMs), 1],
+      ['bob', minuteOf(wrongMs), 1],
+    ]);
+    expect(await accident.problems()).toEqual([]);
+  }),
+);
 
 test(
   'a reset keeps waiting events, large states, open windows and the states of a source that was split',

@@ -89,10 +89,12 @@ damaged during the backup (losses). The exit code is still 0.
 --reset-time is for a cluster whose log time is ahead, because it once ran with a wrong clock. Check this
 machine's clock first, and take the backup with this version after the applications have stopped: it then has the
 states of the streams. The command needs memory for two copies of a partition's view, and says what it has
-changed (timeReset with --json). If log time is not ahead, the option changes nothing.`,
+changed (timeReset with --json). If log time is not ahead, the option changes nothing. --until takes a log time, also
+with --reset-time: after a wrong start, every time of the right clock lies before the leap, and leaves out all writes
+since that start.`,
     )
     .argument('<folder>')
-    .option('--until <time>', 'restore the state at this time, such as 2026-03-01T09:00Z or "2h ago"')
+    .option('--until <time>', 'restore the state at this log time, such as 2026-03-01T09:00Z or "2h ago"')
     .option('--reset-time', "set log time back to this machine's clock, if a wrong clock has left it ahead")
     .action((folder: string, options: RestoreFlags, command: Command) => restore(command, resolve(folder), options));
 
@@ -132,6 +134,12 @@ const backUp = async (command: Command, root: string): Promise<void> => {
   const options = { ...time, fs: nodeFileSystem, root, source: connection.source, progress: startProgress };
   const result = await takeBackup(options).finally(() => connection.close());
   const { run, clusterId, partitions, bytes, newBytes, externalTopics, unsaved, losses, recordingProblem } = result;
+  if (result.aheadMs > 0) {
+    const { roughDuration } = await import('#cluster');
+    note(
+      `log time is ${roughDuration(result.aheadMs)} ahead of this machine's clock, so the backup also saves the states of streams and projections, which restore --reset-time needs`,
+    );
+  }
   if (externalTopics.length > 0) note(`topics of an external Kafka are not backed up: ${externalTopics.join(', ')}`);
   for (const line of partitionLines(
     unsaved,
@@ -199,8 +207,10 @@ const restore = async (command: Command, root: string, options: RestoreFlags): P
     `it holds the whole cluster: ${sizeText(bytes)} on disk, and in memory the views of ${sizeText(viewSourceBytes)} of snapshots and logs`,
   );
   if (result.timeReset !== null) console.log(`its log time is set back to ${timeText(result.timeReset.present)}`);
-  else if (options.resetTime)
-    console.log("its log time is not ahead of this machine's clock, so --reset-time has changed nothing");
+  else if (options.resetTime) {
+    const subject = until === null ? 'its log time' : 'its log time as of --until';
+    console.log(`${subject} is not ahead of this machine's clock, so --reset-time has changed nothing`);
+  }
   console.log(nextSteps(site.dataDir));
 };
 

@@ -1,5 +1,8 @@
-/** Reports long work. The units are those that the label names. */
-export type StartProgress = (label: string, total: number) => { update(done: number): void; finish(): void };
+/** Reports long work. The units are those that the label names. `update` may correct the total. */
+export type StartProgress = (
+  label: string,
+  total: number,
+) => { update(done: number, total?: number): void; finish(): void };
 
 export const NO_PROGRESS: StartProgress = () => ({ update: () => undefined, finish: () => undefined });
 

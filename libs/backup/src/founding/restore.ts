@@ -33,7 +33,7 @@ import {
   type PlannedPartition,
 } from './restore-plan.js';
 import { isUnpublishedFence } from './split-logs.js';
-import { aheadNote, resetNotes } from './time-notes.js';
+import { aheadNote, leftOutNotes, resetNotes } from './time-notes.js';
 import { resetLogTime, type ResetReport } from './time-reset.js';
 import { TransactionCut, decisionOf } from './transaction-cut.js';
 import { ViewWriter, piecesOfSnapshot, placeOf, type ViewHost } from './view-writer.js';
@@ -160,6 +160,8 @@ class Restore {
   private readonly partitions: readonly PlannedPartition[];
   /** The earliest log time of all records and commit markers that are left out. */
   private firstDropped = Infinity;
+  /** The log times of the batches, in any log, that are nearest to the wanted time on both sides. */
+  private readonly gap = { from: 0, until: Infinity };
   private readonly notes: string[] = [];
   private readonly cut: TransactionCut;
   /** The last offset of each log that is written. */
@@ -301,6 +303,7 @@ class Restore {
     this.firstDropped = Infinity;
     await this.writePartitions(onWritten);
     await this.cutLaterOffsets();
+    this.noteLeftOutLeap();
     const views = new ViewWriter(this.host, catalog, this.notes);
     if (this.resetsTime) {
       const { host, logSite: oldSite, partitions, latestTime } = this;
@@ -331,6 +334,20 @@ class Restore {
       latest,
       commits: this.cut.owed,
     });
+  }
+
+  private noteLeftOutLeap(): void {
+    const { options, gap } = this;
+    const { fs, root, until, clock } = options;
+    if (until === null) return;
+    const { time: end } = readManifest(fs, root, listRuns(fs, root).at(-1)!);
+    this.notes.push(...leftOutNotes({ until, gap, end, wallMs: clock.wallMs() }));
+  }
+
+  private noteTime(time: number): void {
+    const { gap, plan } = this;
+    if (time <= plan.until) gap.from = Math.max(gap.from, time);
+    else gap.until = Math.min(gap.until, time);
   }
 
   /** The groups' log is short, so a backup often has only a later state of it. */
@@ -430,6 +447,7 @@ class Restore {
       const replaced = cut.replacerFor(files);
       let [hasEnded, isWaiting] = [false, false];
       const isKept = (file: LogFile, batch: Buffer): boolean => {
+        this.noteTime(batchLogTime(batch));
         hasEnded ||=
           batchLogTime(batch) > until ||
           cut.isPastEnd(files, batch) ||

@@ -1,10 +1,33 @@
 import { roughDuration } from '#cluster';
+import type { LogGap } from '#kernel';
+import { AHEAD_MS_MIN, isAhead } from '../format/time-ahead.js';
 import { timeText } from './restore-plan.js';
 import type { ResetReport } from './time-reset.js';
 
 export const aheadNote = (aheadMs: number): string =>
   `the restored log time is ${roughDuration(aheadMs)} ahead of this machine's clock, so streams and windows will take punctual events for late ones. ` +
   'If this clock is right, restore into an empty directory again, with --reset-time';
+
+interface UntilFacts {
+  readonly until: number;
+  /** The log times of the batches on both sides of `until`. */
+  readonly gap: LogGap;
+  /** The log time of the newest run. */
+  readonly end: number;
+  readonly wallMs: number;
+}
+
+/** Warns if `--until` lies within the gap of a leap. The user may have meant a time of the right clock after the wrong start. */
+export const leftOutNotes = ({ until, gap, end, wallMs }: UntilFacts): string[] => {
+  const hasGap = gap.until <= end && isAhead(gap.until, until);
+  if (!hasGap || isAhead(until, wallMs) || !isAhead(end, wallMs)) return [];
+  // The clock may have passed the end of a short leap since. That gap is at least as long as the lead that is left.
+  if (!isAhead(gap.until, wallMs) && gap.until - gap.from < end - wallMs - AHEAD_MS_MIN) return [];
+  return [
+    `--until takes a log time, and log time has leapt over ${timeText(until)}. All writes from the leap on have the log times ${timeText(gap.until)} to ${timeText(end)} and are left out, ` +
+      'also those that were made before that time by a right clock. To keep them, restore into an empty directory again, with --reset-time and either no --until or one of those log times',
+  ];
+};
 
 /** Says what a reset of log time has done, and what the user must check. */
 export const resetNotes = (report: ResetReport): string[] => {

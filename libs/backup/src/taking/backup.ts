@@ -3,6 +3,7 @@ import { namesWithoutStrays } from '#storage';
 import { checkSize, type BackupFolder } from '../format/backup-files.js';
 import { PARTIAL_FOLDER, bytesOf, filesOf, listRunFolders, listRuns } from '../format/manifest-v1.js';
 import { isComplete, readManifest, type Manifest } from '../format/manifest-v2.js';
+import { isAhead } from '../format/time-ahead.js';
 import { ClusterCopy, type CopiedCluster, type CopyOptions } from './cluster-copy.js';
 import { RunFolder } from './run-folder.js';
 
@@ -13,6 +14,8 @@ export interface BackupResult {
   readonly clusterId: string;
   /** The log time whose state the backup has. */
   readonly time: LogTime;
+  /** How far that time is ahead of this machine's clock; 0 if it is not ahead. The run then has the states that a reset of log time needs. */
+  readonly aheadMs: number;
   readonly partitions: number;
   /** Bytes that a restore reads, and those of them that this run has added. */
   readonly bytes: number;
@@ -42,10 +45,12 @@ export const takeBackup = async (options: BackupOptions): Promise<BackupResult> 
     const files = logs.flatMap(filesOf);
     const newBytes = bytesOf(files.filter((file) => run.folderOf(file) === run.staged));
     const partitions = logs.length - 1;
+    const wallMs = options.clock.wallMs();
     return {
       run: run.name,
       clusterId,
       time,
+      aheadMs: isAhead(time, wallMs) ? time - wallMs : 0,
       partitions,
       bytes: bytesOf(files),
       newBytes,

@@ -139,16 +139,36 @@ export class ClusterCopy {
     const time = await this.copyEnds(topicsBefore);
     if (time === null || !isAhead(time, this.options.clock.wallMs())) return time;
     // New snapshots let the cluster trim its logs. They come late, so that the run has what a restore of an earlier time needs.
-    await this.copyViewsAtEnd();
+    for (let round = 0; round < PASSES_MAX; round++) {
+      await this.withViewsAtEnd((partition) => partition.copy.copyViewsAtEnd(partition));
+      const end = await this.copyEnds(topicsBefore);
+      if (end === null || !(await this.hasLeaptSinceViews())) return end;
+    }
+    // A restore then names the streams whose states it lacks.
+    for (const { copy } of this.partitions()) copy.dropViewsAtEnd();
     return this.copyEnds(topicsBefore);
   }
 
-  /** A restore can do without these snapshots, and says what that costs. So a failure here leaves no partition out. */
-  private copyViewsAtEnd(): Promise<void> {
+  /**
+   * Whether a stream's time was still right in its snapshot, and has followed the leap since. Its timers have then fired, which the rest of
+   * the log would not make them do again with its new times. They would fire later, and repeat their records. A stream leaps only once.
+   */
+  private async hasLeaptSinceViews(): Promise<boolean> {
+    const wallMs = this.options.clock.wallMs();
+    let hasLeapt = false;
+    await this.withViewsAtEnd(async (partition) => {
+      if (await partition.copy.hasLeaptSinceViews(partition, wallMs)) hasLeapt = true;
+    });
+    return hasLeapt;
+  }
+
+  /** A restore can do without these snapshots, and says what that costs. So a failure here leaves no partition out, but only its snapshots. */
+  private withViewsAtEnd(work: (partition: CopiedPartition) => Promise<void>): Promise<void> {
     const partitions = this.partitions().filter(({ topic }) => !isReservedName(topic));
     return this.forEach(VIEWS, partitions, (partition) =>
-      partition.copy.copyViewsAtEnd(partition).catch((error: unknown) => {
+      work(partition).catch((error: unknown) => {
         if (!isTidelineError(error) || error.code === 'storage-full') throw error;
+        partition.copy.dropViewsAtEnd();
       }),
     );
   }
@@ -188,10 +208,10 @@ export class ClusterCopy {
 
   private async copyBatches(partitions: readonly CopiedPartition[], ends: ReadonlyMap<GroupId, Offset>): Promise<void> {
     const endOf = (copy: LogCopy): Offset => ends.get(copy.files.group) ?? copy.endOffset;
-    const left = partitions.reduce((sum, { copy }) => sum + Math.max(0, endOf(copy) - copy.endOffset), 0);
-    const shown = (this.options.progress ?? NO_PROGRESS)('copying logs (offsets)', left);
+    let total = partitions.reduce((sum, { copy }) => sum + Math.max(0, endOf(copy) - copy.endOffset), 0);
+    const shown = (this.options.progress ?? NO_PROGRESS)('copying logs (offsets)', total);
     let done = 0;
-    const onCopied = (offsets: number): void => shown.update((done += offsets));
+    const onCopied = (offsets: number, skipped: number): void => shown.update((done += offsets), (total -= skipped));
     // Logs that are being trimmed come first, before they lose more.
     const ordered = partitions.toSorted(
       (a, b) => Number(b.copy.files.base !== null) - Number(a.copy.files.base !== null),

@@ -7,12 +7,13 @@ import {
   type LogTime,
   type Offset,
 } from '#kernel';
-import { batchFirstOffset, batchLastOffset, forEachBatch, type OfferedSnapshot } from '#wire';
+import { batchFirstOffset, batchIsControl, batchLastOffset, forEachBatch, type OfferedSnapshot } from '#wire';
 import { encodeArchived } from '../format/archive-file-v1.js';
 import type { LogMender, MendedPartition } from '../format/log-mender.js';
 import { ownStartOf } from '../format/lost-offsets.js';
 import { endOffsetOf, headerCrcOf, type LogFile, type SnapshotFile } from '../format/manifest-v1.js';
 import { emptyLog, withLosses, type SavedLog } from '../format/manifest-v2.js';
+import { isAhead } from '../format/time-ahead.js';
 import { baseAtOwnStart, damagedEndOf, menderAfter } from './damaged-log.js';
 import type { RunFolder } from './run-folder.js';
 import type { BackupSource } from './source.js';
@@ -30,9 +31,12 @@ export interface PartitionName {
   readonly partition: number;
 }
 
+/** `skipped` counts the further offsets that have no records, such as the billion that a restore leaves out. */
+type OnCopied = (offsets: number, skipped: number) => void;
+
 interface BatchOptions {
   readonly place?: MendedPartition;
-  readonly onCopied?: (offsets: number) => void;
+  readonly onCopied?: OnCopied;
 }
 
 /** The progress of one file of batches. */
@@ -213,6 +217,19 @@ export class LogCopy {
     this.files = { ...this.files, atEnd: { snapshots, archive } };
   }
 
+  dropViewsAtEnd(): void {
+    const { atEnd: _atEnd, ...files } = this.files;
+    this.files = files;
+  }
+
+  /** Whether a view whose time was not ahead in `copyViewsAtEnd` is ahead at the end of the copied batches. */
+  async hasLeaptSinceViews(name: PartitionName, wallMs: number): Promise<boolean> {
+    const right = this.files.atEnd?.snapshots.filter(({ logTime }) => !isAhead(logTime, wallMs)) ?? [];
+    if (right.length === 0) return false;
+    const offered = await this.source.offerSnapshots({ ...name, from: this.endOffset });
+    return offered.some(({ view, logTime }) => isAhead(logTime, wallMs) && right.some((old) => old.view === view));
+  }
+
   /**
    * Copies the batches up to the offset, and none beyond it. With `place`, it goes on behind damaged ranges. Resolves with whether it has met
    * one.
@@ -240,16 +257,18 @@ export class LogCopy {
   }
 
   /** Yields the batches of one file. It ends before a damaged range, so that a later run can replace the files from there on. */
-  private async *read(reading: Reading, to: Offset, onCopied: (offsets: number) => void): AsyncGenerator<Buffer> {
+  private async *read(reading: Reading, to: Offset, onCopied: OnCopied): AsyncGenerator<Buffer> {
     const { group, name } = this.files;
     const { mender } = reading;
     const noted = (batches: Buffer): Buffer => {
       const before = reading.lastOffset;
+      let skipped = 0;
       forEachBatch(batches, (at) => {
+        if (batchIsControl(batches, at)) skipped += batchLastOffset(batches, at) - batchFirstOffset(batches, at);
         reading.lastOffset = batchLastOffset(batches, at);
         reading.lastHeaderCrc = headerCrcOf(batches, at);
       });
-      onCopied(reading.lastOffset - before);
+      onCopied(reading.lastOffset - before - skipped, skipped);
       return batches;
     };
     /** The last offset that was read, or passed over as damaged. */
