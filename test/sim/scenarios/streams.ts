@@ -122,7 +122,10 @@ export const STREAM_LATE_FENCE: Script = {
   },
 };
 
-/** The sole voter of one partition of the orders restarts with its clock ten minutes ahead. Reads wait until the other clocks are as far. */
+/**
+ * The sole voter of one partition of the orders restarts with its clock ten minutes ahead, and at first hears no other clock. Reads wait
+ * until the other clocks are as far.
+ */
 export const STREAM_CLOCK_GAP: Script = {
   swarm: (given) => ({ ...swarm(given), nodes: 4, voters: 4, regions: 3 }),
   play(world) {
@@ -135,7 +138,14 @@ export const STREAM_CLOCK_GAP: Script = {
     must(ahead.group(group)!.configuration.voters.length === 1, 27, 'the orders have more voters than one');
     ahead.kill();
     ahead.wallOffsetMs += 600_000;
+    for (const { id } of world.machines) if (id !== ahead.id) world.network.block(id, ahead.id);
     ahead.start();
+    must(
+      world.runUntil(() => world.leader(group) === ahead, 10_000),
+      27,
+      'the sole voter does not lead',
+    );
+    world.network.heal();
     world.run(6000);
     const before = streams.client.reads.length;
     streams.client.order(MIRROR);
