@@ -15,6 +15,7 @@ import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
 import { FOLLOW, SITE_VIEWS, Site } from './follow/site.js';
 import { logOf } from './intake/final-checks.js';
+import { POSTGRES } from './intake/shop.js';
 import { ask, call } from './rest-calls.js';
 import { FOLDER, onSeededNodes, type SeededCluster } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
@@ -724,5 +725,55 @@ test(
     await site.work(100, 300);
     await site.compare();
     expect(await accident.problems()).toEqual([]);
+  }),
+);
+
+test(
+  'a stream on a topic that follows PostgreSQL counts each message once, from before the leap until after the reset',
+  onSeededNodes(async (cluster) => {
+    const views = `${LOGS}
+      const readings = topic('readings', { events: { reading: z.number() }, postgres: { messages: 'readings' } });
+      export const sums = events(readings).finalWindows({ sizeMs: 5000 }, { n: count() }).to(log('sums'), { name: 'sums', version: 1 });`;
+    const { database } = cluster.simulation;
+    const accident = new Accident(cluster, { args: [POSTGRES], views });
+    let sent = 0;
+    /** Resolves with the windows of the messages, by their commit times. */
+    const emit = async (): Promise<[start: number, n: number][]> => {
+      const windows = new Map<number, number>();
+      for (let left = 5; left > 0; left--) {
+        const event = { key: 'k', type: 'reading', value: sent++ };
+        const { time } = database.commit((each) => each.emitMessage('readings', event));
+        const start = time - (time % 5_000);
+        windows.set(start, (windows.get(start) ?? 0) + 1);
+        await pause(2_000);
+      }
+      return [...windows];
+    };
+    await accident.start();
+    await untilTrue(
+      'the intake',
+      async () => (await ask(accident.node, '/v1/views/readings/entries/k')).json.code === 'unknown-entry',
+    );
+    const before = await emit();
+    // The database's clock stays right.
+    for (const aheadMs of [YEAR, 0]) {
+      await accident.node.stop();
+      accident.node.clockAheadMs = aheadMs;
+      accident.node.start();
+      await cluster.ready(accident.nodes);
+      await emit();
+    }
+    await accident.backUp();
+    expect((await accident.restore()).timeReset).toMatchObject({ earlierBackMs: 0, recomputed: [] });
+    const after = await emit();
+    await pause(10_000);
+    expect(await accident.values('readings')).toEqual(Array.from({ length: sent }, (_, value) => value));
+    const sums = await accident.values<{ windowStart: string; n: number }>('sums');
+    expect(total(sums)).toBe(sent);
+    // The messages between the wrong start and the reset have got timestamps of the wrong date.
+    const windows = sums.map(({ windowStart, n }) => [Date.parse(windowStart), n]);
+    expect(windows.filter(([start]) => start < Date.now())).toEqual([...before, ...after]);
+    // Every restore makes the intake report that it may lack messages.
+    expect(await accident.problems()).toEqual([expect.stringMatching(/^intake-gap/)]);
   }),
 );
