@@ -528,6 +528,25 @@ test(
 );
 
 test(
+  'an open window that is longer than the leap still ends on its date',
+  onSeededNodes(async (cluster) => {
+    const views = `${LOGS}
+      export const sums = events(beats).finalWindows({ sizeMs: ${DAY} }, { n: count() }).to(log('sums'), { name: 'sums', version: 1 });`;
+    const accident = new Accident(cluster, { views });
+    await accident.start();
+    await accident.leap(2 * HOUR, async () => {
+      await (
+        await accident.connect()
+      ).append('beats', [{ key: 'k', type: 'event', value: '1', timestamp: Date.now() + 2 * HOUR }]);
+      await pause(12_000);
+    });
+    await accident.backUp();
+    await accident.restore();
+    expectAbout(await accident.leftMs('stream.sums', 'k'), DAY - (Date.now() % DAY));
+  }),
+);
+
+test(
   'a reset keeps waiting events, large states, open windows and the states of a source that was split',
   onSeededNodes(async (cluster) => {
     const views = `
