@@ -9,3 +9,4 @@ export { isBackup, verifyBackup, type BackupReport } from './verify.js';
 export type { PartitionLoss, ViewLoss } from './format/lost-offsets.js';
 export type { UnsavedPartition } from './format/manifest-v2.js';
 export { verifyNodeDirectory } from './verifying/node-directory.js';
+export { savedStatesNote } from './founding/time-notes.js';

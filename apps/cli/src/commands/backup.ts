@@ -119,7 +119,7 @@ const backUp = async (command: Command, root: string): Promise<void> => {
   const isGiven = command.getOptionValueSourceWithGlobals('timeout') !== 'default';
   const { user = null, password, token } = credentials();
   const secret = token ?? password;
-  const [{ SourceConnection, takeBackup }, { nodeFileSystem }] = await Promise.all([
+  const [{ SourceConnection, savedStatesNote, takeBackup }, { nodeFileSystem }] = await Promise.all([
     import('#backup'),
     import('#storage'),
   ]);
@@ -134,12 +134,7 @@ const backUp = async (command: Command, root: string): Promise<void> => {
   const options = { ...time, fs: nodeFileSystem, root, source: connection.source, progress: startProgress };
   const result = await takeBackup(options).finally(() => connection.close());
   const { run, clusterId, partitions, bytes, newBytes, externalTopics, unsaved, losses, recordingProblem } = result;
-  if (result.aheadMs > 0) {
-    const { roughDuration } = await import('#cluster');
-    note(
-      `log time is ${roughDuration(result.aheadMs)} ahead of this machine's clock, so the backup also saves the states of streams and projections, which restore --reset-time needs`,
-    );
-  }
+  if (result.aheadMs > 0) note(savedStatesNote(result.aheadMs));
   if (externalTopics.length > 0) note(`topics of an external Kafka are not backed up: ${externalTopics.join(', ')}`);
   for (const line of partitionLines(
     unsaved,

@@ -4,6 +4,9 @@ import { AHEAD_MS_MIN, isAhead } from '../format/time-ahead.js';
 import { timeText } from './restore-plan.js';
 import type { ResetReport } from './time-reset.js';
 
+export const savedStatesNote = (aheadMs: number): string =>
+  `log time is ${roughDuration(aheadMs)} ahead of this machine's clock, so the backup also saves the states of streams and projections, which restore --reset-time needs`;
+
 export const aheadNote = (aheadMs: number): string =>
   `the restored log time is ${roughDuration(aheadMs)} ahead of this machine's clock, so streams and windows will take punctual events for late ones. ` +
   'If this clock is right, restore into an empty directory again, with --reset-time';
