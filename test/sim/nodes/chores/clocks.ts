@@ -53,7 +53,7 @@ export const wrongClock: SeededChore = {
       const { problems } = await operator.ask<Cluster>('cluster status');
       for (const { code, detail } of problems)
         if (code === 'wrong-clock')
-          assert(detail.includes(`the clock of node ${id}.`), `node ${id} is wrong: ${detail}`);
+          assert(detail.includes(`the clock of node ${id}, and agrees`), `node ${id} is wrong: ${detail}`);
     });
     state.isWrong = false;
     await Promise.all([leasing, operator.untilStatus('lacks', 'wrong-clock')]);
