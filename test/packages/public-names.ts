@@ -22,7 +22,7 @@ const PUBLIC_NAMES = {
       ArgumentInput AsJson BatchAcks BatchMemory BatchOptions Bound Brand By ByteRange ByteReader ByteWriter Call Change ChangeOf
       ClientCredentials Clock ClusterDescription CodeInfo Codec CommandResult Comparable Condition Connection ConnectionHandler Consistency
       ConsumeOptions ConsumedRecord ConsumingTransaction Decision Declared DeclaredTopic DeclaredUnique Decoded DeleteManyOptions
-      DeleteOptions DeletedMany DependentRows EntryMessage ErrorCode ErrorOptions EventOf EventSchemas EventTopic EventTypeOf EventUpgrade
+      DeleteOptions DeletedMany DependentRows EntryMessage ErrorCode ErrorOptions EventOf EventSchemas EventTimeOption EventTopic EventTypeOf EventUpgrade
       Expiring ExportHead ExportedEntry FailureOptions Field FieldLists FieldOf FieldValue FieldValues Fields FieldsAt FieldsOf FindOptions
       FirstOptions Fold FoldHandler FoldHandlers FoldOptions Found FoundEntryMessage Gateway GatewayAppendResponse GatewayDescription
       GatewayPool GatewayRouter GivenTopicChanges GivenTopicSettings GroupId Hello IdempotentWrite IndexFunction IndexName IndexNames
@@ -35,7 +35,7 @@ const PUBLIC_NAMES = {
       ResponseCallback Result ResultPair Retention Rng RoundOptions RoundParts RoundResult RouterOptions RowOf ScanOptions ScanPage
       Scheduler Schema SchemaIssue SchemaResult SeenOffsets SendSpan SentCallback SentPart SetOptions SettledPart SharedProducerOptions
       SortBy SortFunction SortedBounds Split StateOf Storable Stored StreamConsumer StreamProducer StreamSubscription Subject TailBatches
-      TailFrom TailOptions TailRecord Term TextIn TidelineClientOptions TopicChanges TopicClient TopicDescription TopicOptions TopicReads
+      TailFrom TailOptions TailRecord Term TextIn TidelineClientOptions TimedRecord TopicChanges TopicClient TopicDescription TopicOptions TopicReads
       TopicTransaction Transaction TransactionEntry TransactionFunction TransactionMatch TransactionOptions TransactionResult
       TransactionScope TransactionSetOptions Transport Turn TypeFilter TypedConsumeOptions TypedEntry TypedTailOptions TypedWatchEvent
       UniqueCondition UniqueField UniqueFields UniqueOption UpdateOptions Updated UpgradeFunction ValueAt ValueInput ValueTopic ViewClient
@@ -65,7 +65,7 @@ const PUBLIC_NAMES = {
       ReadCommandsRequest ReadOptions ReadPoint Reads Request Results RowChange RowFunction RowOf RowStep Rows ScanPage Selection Session
       SortBy SortedRange StateOf StatePage StateTable StreamCall StreamFoldOptions StreamMigration StreamOnlyStep StreamOptions StreamStep
       SummingAggregate TableItem TableStep TableValue TailChunk TailOptions Tailed Taking Target TestDeadLetter TestLateEvent TestRecord
-      TimeOptions TopicConfigs TopicOptions TtlChange UnionStep ValueJoinStep ValueLike ValueTopic ViewBackups ViewDeclaration ViewEvent
+      TimeOptions TimedRecord TopicConfigs TopicOptions TtlChange UnionStep ValueJoinStep ValueLike ValueTopic ViewBackups ViewDeclaration ViewEvent
       ViewOptions ViewQuery ViewStateChange ViewStateEntry ViewStep ViewType ViewUpkeep WatchChunk WatchEventMessage Where WindowFields
       WindowOptions WithConfigs`),
   },
