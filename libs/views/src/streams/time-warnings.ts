@@ -14,24 +14,12 @@ export const timeWarningsOf = (
   );
   const graph = new StreamGraph(streams);
   graph.declared = { byName: topics };
-  return streams.flatMap(({ name, topic, shape, goesBy, lateTo, isStateless }) => {
-    const warnings: string[] = [];
-    const before = graph.streamsBefore(topic);
-    const undelayed = [...new Set([topic, ...before.map((each) => each.topic)])].filter(
-      // The changes of a topic of values are right in the order of the log.
-      (each) => graph.into(each).length === 0 && graph.delayMsOf(each) === 0 && topics.get(each)?.kind !== 'values',
+  return streams.flatMap(({ name, topic, lateTo, isStateless }) => {
+    const taking = graph.streamsBefore(topic).find((each) => each.lateTo !== null);
+    if (taking === undefined || lateTo !== null || isStateless) return [];
+    return (
+      `view ${name} has no lateTo, although ${taking.name} before it has. A delayed event that is in time there can make its result late here, ` +
+      'where it may be dropped. Give this stream lateTo too'
     );
-    if (goesBy === 'order' && undelayed.length > 0)
-      warnings.push(
-        `view ${name}: ${shape}() takes events in the order of their arrival, and an event that is overtaken by less than a second is not reported as late. ` +
-          `If their times must decide, declare delayMs on topic ${undelayed.join(', ')}`,
-      );
-    const taking = before.find((each) => each.lateTo !== null);
-    if (taking !== undefined && lateTo === null && !isStateless)
-      warnings.push(
-        `view ${name} has no lateTo, although ${taking.name} before it has. A delayed event that is in time there can make its result late here, ` +
-          'where it may be dropped. Give this stream lateTo too',
-      );
-    return warnings;
   });
 };
