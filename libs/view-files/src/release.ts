@@ -67,7 +67,7 @@ export const releaseInFiles = async (path: string, warnings: Warnings): Promise<
         const problem = rowFilterOf(declared)?.idProblem;
         if (problem !== undefined) warnings.warn(`topic ${declared.name}: ${revealed(problem)}`);
       }
-      for (const warning of timeWarningsOf(files.definitions, topicsOf(files))) warnings.warn(warning);
+      for (const warning of timeWarningsOf(files.definitions)) warnings.warn(warning);
       const old = new OldInstances();
       const visit = (declared: DeclaredTopic, value: StoredValue): void => {
         views.take(declared, value);

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
-import { count, events, timeWarningsOf, topicsOf, viewDefinitionOf, type Events } from '../index.js';
+import { count, events, timeWarningsOf, viewDefinitionOf, type Events } from '../index.js';
 
 const n = { n: count() };
 const warningsOf = (chain: Events<any>, options = {}): string[] => {
   const definitions = [viewDefinitionOf(chain.to('out', { name: 'last', version: 1, ...options }))];
-  return timeWarningsOf(definitions, topicsOf({ definitions, topics: [] }));
+  return timeWarningsOf(definitions);
 };
 
 test('a state without lateTo is named if an earlier one has it', () => {

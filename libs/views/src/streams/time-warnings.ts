@@ -1,19 +1,14 @@
 import { withImplied, type ViewDefinition } from '../derived/plan.js';
-import type { DeclaredTopic } from '../topics/topic.js';
 import { StreamDefinition } from './stream-definition.js';
 import { StreamGraph } from './stream-graph.js';
 
-/** Returns the declarations that are valid, but promise less about delayed events than a reader would expect. A dry run shows them. */
-export const timeWarningsOf = (
-  definitions: readonly ViewDefinition[],
-  topics: ReadonlyMap<string, DeclaredTopic>,
-): string[] => {
+/** Returns a dry run's warning for each state that may drop late results, because only a state before it has `lateTo`. */
+export const timeWarningsOf = (definitions: readonly ViewDefinition[]): string[] => {
   const all = withImplied(definitions).filter((each) => each instanceof StreamDefinition);
   const streams = all.filter(({ name, version }) =>
     all.every((other) => other.name !== name || other.version <= version),
   );
   const graph = new StreamGraph(streams);
-  graph.declared = { byName: topics };
   return streams.flatMap(({ name, topic, lateTo, isStateless }) => {
     const taking = graph.streamsBefore(topic).find((each) => each.lateTo !== null);
     if (taking === undefined || lateTo !== null || isStateless) return [];
