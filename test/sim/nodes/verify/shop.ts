@@ -90,11 +90,15 @@ export class Shop {
     await client.close();
   }
 
-  /** Waits until the window of the last round has closed. */
+  /** Waits until the windows of the last round have closed. A round has two if it was written at the turn of a second. */
   untilStreamHasSent(): Promise<void> {
     return untilTrue('the last window', async () => {
-      const { text } = await ask(this.node, '/v1/topics/windows/records?from=earliest&limit=1000');
-      return text.includes(`round-${this.rounds}`);
+      const { records } = await call<{ records: { key: string; value: { sales: number } }[] }>(
+        this.node,
+        '/v1/topics/windows/records?from=earliest&limit=1000',
+      );
+      const windows = records.filter(({ key }) => key === `round-${this.rounds}`);
+      return windows.reduce((sum, { value }) => sum + value.sales, 0) === APPENDS;
     });
   }
 
