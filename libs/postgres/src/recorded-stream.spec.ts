@@ -11,6 +11,7 @@ import type { PostgresConnection } from './connection.js';
 import { PgoutputDecoder } from './pgoutput.js';
 import { StreamLookups } from './stream-lookups.js';
 import { firstBaselineOf } from './table-baseline.js';
+import { TableInspector } from './table-inspector.js';
 import { tableShapesOf, type TableShape } from './table-shapes.js';
 import { TopicChanges } from './topic-changes.js';
 
@@ -243,4 +244,18 @@ test('a keepalive moves the position, unless a transaction is open', () => {
   const [begin] = steps['update'];
   expect(replay('update', [keepalive]).reached).toEqual([after.position]);
   expect(replay('update', [begin, keepalive]).reached).toEqual([]);
+});
+
+test('a new partition counts as empty from when its size was read, which may be after the commit that has filled and truncated it', async () => {
+  const [orders] = shapes;
+  const table = orders.table!;
+  const next = { ...table.parts[0], oid: 99_999, link: '1' };
+  const grown = { ...orders, table: { ...table, parts: [...table.parts, next] } };
+  // The inspection begins at 0/100, the migration commits, and the log is at 0/300 by the time that the partition is looked at.
+  const rows = async (sql: string) => (sql.includes('_lsn()') ? [{ position: '0/300' }] : [{ oid: `${next.oid}` }]);
+  const baseline = firstBaselineOf(orders, table);
+  const stored = [{ follows: orders.topic, baseline, fingerprint: baseline.fingerprint }];
+  const inspector = new TableInspector({ rows } as never, null as never, stored as never);
+  const [, , since] = (await inspector.compare(grown, 0x100)).baseline!.parts[next.oid];
+  expect(since).toBe(0x300);
 });

@@ -148,7 +148,7 @@ export const nextBaselineOf = (
     : (topic.kind === 'table' ? changeOfRows : changeOfInserts)(comparison, table!, evidence);
   if (change !== null) return { baseline: { ...now, fingerprint: hashOf(before.fingerprint) }, change };
   const sinceOf = (oid: number): number =>
-    Math.min(before.parts[oid]?.[2] ?? evidence.newParts.get(oid) ?? 0, evidence.position);
+    oid in before.parts ? Math.min(before.parts[oid][2], evidence.position) : (evidence.newParts.get(oid) ?? 0);
   const parts = Object.fromEntries(
     table!.parts.map(({ oid, link, file, toast }) => [oid, [link, file, sinceOf(oid), toast] as const]),
   );

@@ -116,18 +116,21 @@ export class TableInspector {
     const added = table.parts.filter(({ oid }) => topic.kind === 'table' && !(oid in before.parts));
     const evidence = {
       position,
-      newParts: await this.streamedAmong(added, position),
+      newParts: await this.streamedAmong(added),
       emptiedBy: this.emptiedBy.get(table.oid),
     };
     return { shape, ...nextBaselineOf(shape, { before, now }, evidence) };
   }
 
   /** Returns `Evidence.newParts`. All rows of a partition are in the stream if it is still empty, or has never been a table of its own. */
-  private async streamedAmong(added: readonly TablePart[], position: number): Promise<Map<number, number>> {
+  private async streamedAmong(added: readonly TablePart[]): Promise<Map<number, number>> {
     if (added.length === 0) return new Map();
     const oidsOf = async (sql: string): Promise<number[]> =>
       (await this.connection.rows(sql, [added.map(({ oid }) => oid)])).map(({ oid }) => Number(oid));
     const born = await oidsOf(BORN_AS_PARTITIONS);
+    // The inspection may have begun before the commit that has created, filled and truncated a partition. This position is after it.
+    const [now] = await this.connection.rows('select pg_current_wal_insert_lsn() as position');
+    const position = lsnOf(now['position']!);
     // The size needs a lock. If a migration holds that, the partition may have rows.
     const empty = await oidsOf(EMPTY).catch(() => []);
     const hasAttachedParent = added.some(({ oid, isLeaf }) => !isLeaf && !born.includes(oid));
