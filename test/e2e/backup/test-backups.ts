@@ -15,11 +15,12 @@ export interface BackupOptions {
 }
 
 export const backUpNode = (
-  { address }: Pick<TestNode, 'address'>,
+  { address, clock = systemClock }: Pick<TestNode, 'address'> & { readonly clock?: Clock },
   root: string,
   { change = (source) => source, credentials = null }: BackupOptions = {},
 ): Promise<BackupResult> => {
-  const time = { clock: systemClock, scheduler: systemScheduler };
+  // By the system's clock, the log time of a test node that has advanced would count as ahead.
+  const time = { clock, scheduler: systemScheduler };
   const connection = new SourceConnection({
     ...time,
     addresses: [address],
