@@ -21,8 +21,8 @@ const viewsOf = (isMended = false) => `
   @View({ topic: steps, name: 'copied', version: 1, onError: 'halt' })
   export class Copied { @Apply() put(_state, { value }) { if (value < 0 && ${!isMended}) throw new Error('negative'); return value; } }`;
 const SLOW_MS = 300;
-/** A page tries without a hold for 200 ms. It may then just miss one, and wait for its 500 ms, the rest of 200 ms, and the next one's reads. */
-const RESULT_WITHIN_MS = 1_200;
+/** A page tries without a hold for 200 ms. It may then just miss one, and wait for its 500 ms, the rest of 200 ms, and the next one's 500 ms. */
+const RESULT_WITHIN_MS = 1_400;
 const ACCOUNTS = ['ann', 'bob', 'cy', 'dee'];
 const TOKENS = ['a', 'b', 'd'];
 const STEPS = ['a', 'b', 'd'];
