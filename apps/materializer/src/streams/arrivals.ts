@@ -35,12 +35,12 @@ export class Arrivals {
   quietMs: number = QUIET_MS;
   private readonly samples = new Map<string, { sample: Promise<Sample>; untilMs: number }>();
   private readonly startedAt: number;
-  /** For each topic, when it last had an outage or an open transaction, by the monotonic clock. An import then gets time to go on. */
+  /** For each topic, when it last had an outage or an open transaction, by `elapsedMs`. An import then gets time to go on. */
   private readonly troubledAt = new Map<string, number>();
   private readonly cursor = new RecordCursor({ passesBadTimestamps: true });
 
   constructor(private readonly parts: Pick<PartitionHost, 'log' | 'clock'>) {
-    this.startedAt = parts.clock.monotonicMs();
+    this.startedAt = this.elapsedMs;
   }
 
   /**
@@ -52,18 +52,21 @@ export class Arrivals {
     const delayMs = Math.max(0, ...topics.map((each) => graph.delayMsOf(each)));
     const { arrivals, now } = await this.sampleOf(topics, graph, delayMs);
     const troubledAt = Math.max(this.startedAt, ...topics.map((each) => this.troubledAt.get(each) ?? 0));
-    const healthySince = Math.max(
-      now - Math.floor(this.parts.clock.monotonicMs() - troubledAt),
-      heldUntil - this.quietMs,
-    );
+    const healthySince = Math.max(now - Math.floor(this.elapsedMs - troubledAt), heldUntil - this.quietMs);
     return presentOfQuiet({ arrivals, now, healthySince, delayMs, quietMs: this.quietMs });
+  }
+
+  /** A clock that is never set. Like log time, it counts a suspension of the machine, and so also a test node's `advance`. */
+  private get elapsedMs(): number {
+    const { clock } = this.parts;
+    return clock.monotonicMs() + (clock.suspendedMs?.() ?? 0);
   }
 
   private sampleOf(topics: readonly string[], graph: StreamGraph, chainDelayMs: number): Promise<Sample> {
     const { clock } = this.parts;
     const key = topics.join(' ');
     const known = this.samples.get(key);
-    if (known !== undefined && known.untilMs > clock.monotonicMs()) return known.sample;
+    if (known !== undefined && known.untilMs > this.elapsedMs) return known.sample;
     const agesMs = [2 * (chainDelayMs + OLD_MS), chainDelayMs + OLD_MS, chainDelayMs + this.quietMs];
     const sample = Promise.all(topics.map((topic) => this.sampleTopic(topic, graph.declarationOf(topic), agesMs))).then(
       (ofTopics): Sample => {
@@ -74,7 +77,7 @@ export class Arrivals {
     );
     const entry = { sample, untilMs: Infinity };
     sample.then(
-      () => (entry.untilMs = clock.monotonicMs() + SAMPLE_MS),
+      () => (entry.untilMs = this.elapsedMs + SAMPLE_MS),
       () => (entry.untilMs = 0),
     );
     this.samples.set(key, entry);
@@ -92,7 +95,7 @@ export class Arrivals {
       return await Promise.all(targets.map((target) => this.samplePartition(target, declared, agesMs)));
     } catch (error) {
       if (isTidelineError(error, 'unknown-topic')) return [];
-      this.troubledAt.set(topic, this.parts.clock.monotonicMs());
+      this.troubledAt.set(topic, this.elapsedMs);
       throw error;
     }
   }
@@ -108,7 +111,7 @@ export class Arrivals {
     const [{ time, unloggedTime: now = time, held }, end] = [barrier, stableOffsetOf(barrier)];
     // A slow answer has waited for an election, as the producers have.
     if (held !== undefined || clock.monotonicMs() - beganMs > PUNCTUAL_MS)
-      this.troubledAt.set(target.topic, clock.monotonicMs());
+      this.troubledAt.set(target.topic, this.elapsedMs);
     const { firstOffset } = await log.extent(target);
     let spans: Span[] = [];
     for (const offsets of TAIL_OFFSETS) {
