@@ -20,7 +20,7 @@ import {
   ownerOfPartials,
   type Layout,
 } from '#kernel';
-import { BUILT_IN_TYPES, type MapView, type MapViewOptions } from '#maps';
+import { mapOptionsOfTopic, type MapView, type MapViewOptions } from '#maps';
 import {
   FullHosts,
   PlannedViews,
@@ -564,13 +564,4 @@ const elsewhere = (view: string, partition: number): TidelineError =>
 const firstCountOf = ({ splits, partitions }: Layout): number => splits?.[0].from ?? partitions;
 
 /** Returns the options for a partition of the topic's map view, which are the same on every host. */
-const viewOptionsOf = ({ view, ttlChange, ...topic }: LogTopic): MapViewOptions => ({
-  topic: topic.name,
-  partitions: firstCountOf(topic),
-  dataTypes: BUILT_IN_TYPES,
-  archive: view.archive,
-  defaultTtlMs: ttlChange === undefined ? view.defaultTtlMs : ttlChange.firstMs,
-  maxIdleMs: view.maxIdleMs,
-  maxEntries: view.maxEntries,
-  maxBytes: view.maxBytes,
-});
+const viewOptionsOf = (topic: LogTopic): MapViewOptions => mapOptionsOfTopic(topic, firstCountOf(topic));

@@ -71,3 +71,4 @@ export {
 export { EntryCopies, MissingCopy, copiedState, hugeLengthOf, type CopiesSize } from './types/steps/entry-copies.js';
 export { decodeStep } from './types/steps/step.js';
 export { wordsOfUsage } from './types/usage.js';
+export { mapOptionsOfTopic } from './topic-options.js';

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import type { TopicEntry } from '#cluster';
 import { GROUPS_TOPIC, childrenOf, compactionOf, isHiddenKey } from '#kernel';
-import { BUILT_IN_TYPES, MapView, SnapshotReader, sharePartitionOf } from '#maps';
+import { MapView, SnapshotReader, sharePartitionOf, mapOptionsOfTopic } from '#maps';
 import type { Erasure, MapViewOptions, SharePlace, StoredEntry, ViewState } from '#maps';
 import { LogTies, WholeTransactions, type EntryToArchive } from '#wire';
 import type { BackupFolder } from '../format/backup-files.js';
@@ -11,16 +11,8 @@ import { piecesOfSnapshot } from './view-writer.js';
 const REMOVALS = { max: 1_000, bytesMax: 4 * 1024 * 1024 };
 
 /** Returns the options of a topic's map view, as its hosts have them. */
-export const mapOptionsOf = ({ name, view, ttlChange, splits, partitions }: TopicEntry): MapViewOptions => ({
-  topic: name,
-  partitions: splits?.[0].from ?? partitions.length,
-  dataTypes: BUILT_IN_TYPES,
-  archive: view.archive,
-  defaultTtlMs: ttlChange === undefined ? view.defaultTtlMs : ttlChange.firstMs,
-  maxIdleMs: view.maxIdleMs,
-  maxEntries: view.maxEntries,
-  maxBytes: view.maxBytes,
-});
+export const mapOptionsOf = (topic: TopicEntry): MapViewOptions =>
+  mapOptionsOfTopic(topic, topic.splits?.[0].from ?? topic.partitions.length);
 
 export const loadSnapshot = async (
   folder: BackupFolder,
