@@ -200,7 +200,7 @@ export class MaterializerModule {
     const declared = new DeclaredTopics(topicsOf(declarations));
     assertAgreement(declared.byName, options);
     // The versions are validated here, before anything is opened.
-    const planned = new PlannedViews(definitions);
+    const planned = new PlannedViews(definitions, declared.byName);
     const { projections, derived } = planned;
     versionsByName(projections);
     for (const name of [...projections.map((each) => each.name), ...derived.keys()]) {

@@ -80,7 +80,7 @@ export class ViewService implements OnModuleInit {
       changed: (loaded) => {
         const declarations = joinedDeclarations(others, loaded);
         const topics = topicsOf(declarations);
-        const planned = new PlannedViews(declarations.definitions);
+        const planned = new PlannedViews(declarations.definitions, topics);
         this.host.changeProjections(declarations.definitions, planned);
         this.supervisor.follow({ views: planned.boundaries, topics, hash: files.codeHash });
         this.declared.byName = topics;

@@ -4,6 +4,7 @@ import { isStream, type AnyStream } from '../streams/events.js';
 import { wrongStream } from '../streams/stream-checks.js';
 import { StreamDefinition } from '../streams/stream-definition.js';
 import { TopicWriters } from '../streams/topic-writers.js';
+import type { DeclaredTopic } from '../topics/topic.js';
 import { resultDefinitionOf, wrongView } from './chain-checks.js';
 import { PartialAggregates } from './partials.js';
 import { eventsOf, inputsOf, rowStepsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
@@ -107,7 +108,7 @@ export interface PlannedSource {
 export class DerivedPlan {
   /** The first source decides which nodes host the view. */
   readonly sources: PlannedSource[] = [];
-  /** Differs between plans that may compute different rows. */
+  /** Differs between plans that may compute different rows, or of which only one inherits a halt from a topic. */
   readonly id: string;
   readonly isPartitioned: boolean;
   readonly publishTo: string | null;
@@ -124,13 +125,19 @@ export class DerivedPlan {
     this.publishTo = definition.step.options.publishTo ?? null;
     this.visitView(definition.step, []);
     const needed = this.sources.flatMap(({ view, versionMin }) => (versionMin > 0 ? `${view}@${versionMin}` : []));
-    this.id = [...this.parts.map(({ id }) => id), ...needed].join(' ');
+    const inherits = this.parts.some(({ step }) => step.options.onError === undefined && this.halts(step));
+    this.id = [...this.parts.map(({ id }) => id), ...needed, ...(inherits ? ['halt'] : [])].join(' ');
     definition.result.boundary.sources = this.sourceNames;
   }
 
   /** The views and topics that the chain reads, by the names that rights have. */
   get sourceNames(): string[] {
     return this.sources.map((source) => (source.partials === null ? source.view : topicOfSource(source)));
+  }
+
+  /** Whether a row that fails in this view of the chain halts the plan's view. */
+  halts(view: ViewStep): boolean {
+    return this.views.onErrorOf(view) === 'halt';
   }
 
   /** Returns the derived view that a table's name stands for, and any other step as it is. */
@@ -177,6 +184,8 @@ export class DerivedPlan {
   }
 }
 
+type OnError = ProjectionDefinition['onError'];
+
 export interface ViewBoundary {
   /** Stands for the view's version in what a node remembers across restarts. */
   readonly id: string;
@@ -195,13 +204,20 @@ export class PlannedViews {
   private readonly definitions = new Map<ViewStep, DerivedDefinition>();
   private readonly partials = new Map<ViewStep, Map<AggregateStep, PartialAggregates>>();
 
-  /** @throws TidelineError `bad-option` with the view's name and the cause */
-  constructor(given: readonly ViewDefinition[]) {
+  /**
+   * `topics` has the declarations of the topics that views may name by a text.
+   * @throws TidelineError `bad-option` with the view's name and the cause
+   */
+  constructor(
+    given: readonly ViewDefinition[],
+    private readonly topics: ReadonlyMap<string, DeclaredTopic> = new Map(),
+  ) {
     const definitions = withImplied(given);
     this.projections = definitions.filter((each) => each instanceof ProjectionDefinition);
     const derived = definitions.filter((each) => each instanceof DerivedDefinition);
     for (const definition of derived) this.admit(definition);
     this.registered = [...this.definitions.values()].toSorted((a, b) => b.version - a.version);
+    for (const projection of this.projections) projection.onError = this.onErrorOfProjection(projection);
     for (const definition of this.registered) {
       const { name } = definition;
       const versions = [...(this.derived.get(name) ?? []), new DerivedPlan(definition, this)];
@@ -248,6 +264,39 @@ export class PlannedViews {
     return this.projections.find((projection) => projection.name === name)?.topic ?? null;
   }
 
+  /** Returns the view's own `onError`, or else the one that it inherits from the topics that it reads. */
+  onErrorOf(view: ViewStep): OnError {
+    return view.options.onError ?? this.inheritedBy(view);
+  }
+
+  private onErrorOfProjection(projection: ProjectionDefinition): OnError {
+    if (!(projection instanceof StreamDefinition))
+      return (
+        projection.statedOnError ?? (this.isHalting(projection.topic, projection.declared) ? 'halt' : 'dead-letter')
+      );
+    return projection.stream.options.onError ?? this.inheritedBy(projection.stream.input);
+  }
+
+  /** Returns `halt` if any topic before this step has it, also one behind a derived view or a projection that the chain reads. */
+  private inheritedBy(last: ChainStep): OnError {
+    const steps = new Set([last]);
+    for (const step of steps) {
+      for (const input of inputsOf(step)) steps.add(input);
+      if (step.kind === 'events' && this.isHalting(step.topic, step.declared)) return 'halt';
+      if (step.kind !== 'table') continue;
+      const view = this.newest(step.view);
+      if (view !== undefined) steps.add(view.step);
+      const { topic = step.view, declared = step.declared } =
+        this.projections.find(({ name }) => name === step.view) ?? {};
+      if (this.isHalting(topic, declared)) return 'halt';
+    }
+    return 'dead-letter';
+  }
+
+  private isHalting(topic: string, declared: DeclaredTopic | undefined): boolean {
+    return (declared?.onError ?? this.topics.get(topic)?.onError) === 'halt';
+  }
+
   /** A view that is not registered takes the edition of the first view that reads it. */
   definitionOf(view: ViewStep, reader: DerivedDefinition): DerivedDefinition {
     const known = this.definitions.get(view);
@@ -260,8 +309,10 @@ export class PlannedViews {
     const ofView = this.partials.get(view) ?? new Map<AggregateStep, PartialAggregates>();
     this.partials.set(view, ofView);
     const { edition } = this.definitions.get(view)!.result;
-    if (!ofView.has(step)) ofView.set(step, new PartialAggregates(step, { view, number: ofView.size, edition }));
-    return ofView.get(step)!;
+    const partials = ofView.get(step) ?? new PartialAggregates(step, { view, number: ofView.size, edition });
+    partials.onError = this.onErrorOf(view);
+    ofView.set(step, partials);
+    return partials;
   }
 }
 

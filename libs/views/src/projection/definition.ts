@@ -67,9 +67,9 @@ export interface ViewOptions<State = unknown, Old = unknown> {
   /** States that expire go to the archive first. */
   readonly archive?: boolean;
   /**
-   * The response to a method that throws: `dead-letter` (default) skips the event and lists it, `halt` stops the view. A partition lists
-   * 1,000 events, with 16 MiB; one more halts the view too. It then goes on after `tideline view discard --all`, without those and without
-   * the events that have failed since the halt.
+   * The response to a method that throws: `dead-letter` skips the event and lists it, `halt` stops the view. The default is the topic's
+   * `onError`. A partition lists 1,000 events, with 16 MiB; one more halts the view too. It then goes on after
+   * `tideline view discard --all`, without those and without the events that have failed since the halt.
    */
   readonly onError?: 'dead-letter' | 'halt';
   /**
@@ -282,7 +282,10 @@ export class ProjectionDefinition {
   readonly version: number;
   readonly ttlMs: number | null;
   readonly archive: boolean;
-  readonly onError: 'dead-letter' | 'halt';
+  /** The view's own option, if it has one. */
+  readonly statedOnError: ViewOptions['onError'];
+  /** PlannedViews sets it to that of the topic, unless the view states its own. */
+  onError: 'dead-letter' | 'halt';
   readonly by: FieldLists;
   /** All indexes of functions: those for lookups, then the sorted ones. */
   readonly indexNames: readonly string[];
@@ -350,6 +353,7 @@ export class ProjectionDefinition {
     this.version = version;
     this.ttlMs = ttlMs ?? null;
     this.archive = archive;
+    this.statedOnError = options.onError;
     this.onError = onError;
     this.by = by;
     this.indexNames = names;

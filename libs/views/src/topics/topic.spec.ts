@@ -22,6 +22,7 @@ test.each([
   [{ value: used, partition: 4 }, 'there is no option partition'],
   [{ value: used, partitions: 0 }, 'partitions is a whole number'],
   [{ value: used, check: false }, 'check is node or client'],
+  [{ value: used, onError: 'stop' }, "onError is 'dead-letter' or 'halt', not"],
 ])('a wrong declaration is refused with its name: %#', (options, problem) => {
   expect(() => topic('t', options as never)).toThrow(`topic t: ${problem}`);
 });

@@ -52,6 +52,8 @@ interface Declared {
   readonly upgrade?: UpgradeFunction | Readonly<Record<string, UpgradeFunction>>;
   readonly postgres?: PostgresBinding;
   readonly delayMs?: number;
+  /** It is absent unless the topic halts its views. */
+  readonly onError?: 'halt';
   readonly at?: (value: unknown, record: TimedRecord) => unknown;
 }
 
@@ -96,6 +98,17 @@ export interface TopicOptions extends GivenTopicSettings {
    * A changed value needs no new version of a stream, and counts for the events from then on.
    */
   readonly delayMs?: number;
+  /**
+   * The `onError` of every view that reads the topic and states none of its own, also through other views. Give `halt` to a topic that
+   * follows a table: the database has accepted each row, so a total without one of them is wrong. Default `dead-letter`.
+   *
+   * - A derived view refuses reads with `view-halted` while any of its steps fails for a row, and publishes nothing meanwhile. It goes on
+   *   when the row, the schema or the code is mended.
+   * - A projection, a stream and an aggregate of events stop at the first record that fails, until the code takes it or
+   *   `tideline view skip` passes it. They keep their states, and the events that they have skipped before, when you add the option.
+   * - A view with `onError: 'dead-letter'` leaves rows out as usual, unless it reads another view that has halted.
+   */
+  readonly onError?: 'dead-letter' | 'halt';
 }
 
 /** A value as it comes back from JSON, in which a `Date` is text. */
@@ -152,6 +165,7 @@ const OPTIONS: OptionNames<GivenOptions> = {
   belongsTo: true,
   postgres: true,
   delayMs: true,
+  onError: true,
   at: true,
   partitions: true,
   copies: true,
@@ -226,10 +240,13 @@ const parentsOf = (belongsTo: unknown): Pick<ValueTopic, 'belongsTo' | 'onDelete
 };
 
 const problemOf = (name: string, options: GivenOptions): string | null => {
-  const { value, events, check, upgrade, by, unique, belongsTo, postgres, delayMs = 1, at, ...settings } = options;
+  const { value, events, check, upgrade, by, unique, belongsTo, postgres, delayMs = 1, at, ...others } = options;
+  const { onError = 'dead-letter', ...settings } = others;
   const unknown = Object.keys(options).find((option) => !Object.hasOwn(OPTIONS, option));
   if (unknown !== undefined) return `there is no option ${unknown}. ${adviceOnOption(unknown, OPTIONS)}`;
   if (check !== undefined && check !== 'node' && check !== 'client') return 'check is node or client';
+  if (onError !== 'dead-letter' && onError !== 'halt')
+    return `onError is 'dead-letter' or 'halt', not ${shown(onError)}`;
   if (!Number.isInteger(delayMs) || delayMs < 1 || delayMs > DELAY_MS_MAX)
     return `delayMs is a whole number from 1 to ${DELAY_MS_MAX} (30 days), not ${shown(delayMs)}. Leave it out if the producers are punctual`;
   if (at !== undefined && !isOrdinaryFunction(at))
@@ -362,7 +379,8 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
   const problem = problemOf(name, options);
   if (problem !== null) throw new TidelineError('bad-option', `topic ${name}: ${problem}`);
   noteUnknownOptions('topic', topic, options, OPTIONS);
-  const { value, events, check = 'node', upgrade, by, unique, belongsTo, postgres, delayMs, at, ...stated } = options;
+  const { value, events, check = 'node', upgrade, by, unique, belongsTo, postgres, delayMs, at, ...others } = options;
+  const { onError, ...stated } = others;
   const settings = withPostgresDefaults(stated, postgres as PostgresBinding | undefined);
   const ofFields = Object.entries({
     by,
@@ -379,6 +397,7 @@ export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
     ...(upgrade !== undefined && { upgrade }),
     ...(postgres !== undefined && { postgres }),
     ...(delayMs !== undefined && { delayMs }),
+    ...(onError === 'halt' && { onError }),
     ...(at !== undefined && { at }),
   };
   return Object.defineProperty(declared, DECLARED, { value: placeOfCaller(topic) }) as DeclaredTopic;
