@@ -50,7 +50,7 @@ const PUBLIC_NAMES = {
   views: {
     values: words(`
       Apply DerivedView Events Groups InjectView Stream Table TestViews View ViewHandle asc avg bytesOfKey collect count countDistinct desc
-      events expiring fold foldView groupKey max median min percentile sum table testViews textOfKey top topic`),
+      events expiring fold foldView groupKey max median min percentile round sum table testViews textOfKey top topic`),
     types: words(`
       Absent Aggregate AggregateCall AggregateKind AggregateStep Aggregated Aggregates Answer Answers AnyDerivedView AnyStream AppendOptions
       AppendResult Appended ArchiveRequest ArchiveRequestMessage Barrier BarrierOptions BarrierPoint Block BlockedValue By ChainStep

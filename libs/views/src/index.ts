@@ -48,6 +48,7 @@ export type { SortFunction } from './projection/sorted-range.js';
 export { type ViewEvent } from './projection/view-event.js';
 export { Dataflow, OPERATOR_ROWS_MAX, type DataflowLayout } from './derived/dataflow.js';
 export * from './derived/aggregate-calls.js';
+export { round } from './derived/round.js';
 export { groupKey } from './derived/grouping.js';
 export { bytesOfKey, textOfKey } from './projection/key-text.js';
 export { type Work } from './derived/operator.js';

@@ -10,8 +10,20 @@ export interface Aggregate<Row, Result, Context = unknown> {
   readonly result?: Result;
 }
 
-/** The number of rows. */
-export const count = (): Aggregate<unknown, number> => ({ kind: 'count', of: () => 0 });
+interface CountAggregate {
+  <Row, Context>(of: (row: Row, context: Context) => unknown): Aggregate<Row, number, Context>;
+  (): Aggregate<unknown, number>;
+}
+
+/**
+ * The number of rows. With a function, it is the number of rows for which that returns neither null nor undefined, as SQL's `count(x)`.
+ * So after a left join, `count(({ order }) => order?.id)` is 0 for a customer without orders. As in SQL, `false` and 0 are counted.
+ */
+export const count: CountAggregate = (...given: unknown[]): Aggregate<unknown, number> =>
+  // `list.map(count)` passes an item, an index and an array, and counts rows.
+  given.length === 1 && typeof given[0] === 'function'
+    ? { kind: 'countValues', of: given[0] as RowFunction }
+    : { kind: 'count', of: () => 0 };
 
 /**
  * The text of a decimal number, as an exact `sum` gives it, and as `tideline declare` types a `bigint` or a long `numeric`. Texts sort by
@@ -32,11 +44,11 @@ export interface NumericOrder {
 const ORDER_OPTIONS: OptionNames<NumericOrder> = { numeric: true };
 
 /** The values that aggregates skip, as in SQL. */
-type Absent = null | undefined;
+export type Absent = null | undefined;
 /** The result of an aggregate without any input, if its function can return nothing. A function that returns `any` counts as one that cannot. */
 type NullIfAbsent<Value> = 0 extends 1 & Value ? never : Value extends Absent ? null : never;
 /** The result for decimal values: a number for numbers, and a text for texts. */
-type Decimal<Value> = 0 extends 1 & Value
+export type Decimal<Value> = 0 extends 1 & Value
   ? number | string
   : Value extends string
     ? DecimalText

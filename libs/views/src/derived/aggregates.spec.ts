@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { asc, avg, collect, desc, max, median, min, percentile, sum, top } from './aggregate-calls.js';
+import { asc, avg, collect, count, desc, max, median, min, percentile, sum, top } from './aggregate-calls.js';
 import { events, table } from './sources.js';
 import type { Aggregates, RowOf } from './table.js';
 import { testViews } from './test-views.js';
@@ -23,6 +23,12 @@ describe.each(Object.entries(PLACES))('over %s', (place, declare) => {
     const row: any = place === 'a session' ? views.records(view)[0]?.value : views.rows(view).all;
     return { row, errors: views.deadLetters(view).map(({ error }) => error) };
   };
+
+  test('count with a function skips null and undefined, and counts false, 0 and the empty text', () => {
+    const columns = { rows: count(), values: count(valueOf), mapped: [valueOf].map(count)[0] };
+    expect(resultOf(columns, [null, false, undefined, 0, '', {}]).row).toMatchObject({ rows: 6, values: 4, mapped: 6 });
+    expect(resultOf(columns, [null]).row).toMatchObject({ rows: 1, values: 0 });
+  });
 
   test('collect keeps null and repeated values, skips undefined, and sorts by the values or by an order', () => {
     const columns = { sorted: collect(valueOf), reversed: collect(valueOf, desc(valueOf)) };

@@ -8,6 +8,7 @@ import {
   sortedBytesOf,
   textOfSortedBytes,
 } from '#maps';
+import { settled } from '../boundary/json-changes.js';
 import { shown } from '../boundary/shown-value.js';
 import { STATE_BYTES_MAX } from '../projection/definition.js';
 import { DecimalSum, ONE_SKIPPED, condenseDecimals, decimalInputOf } from './decimal-sum.js';
@@ -78,6 +79,13 @@ class Sum implements Accumulator {
   restore(next: <Value>() => Value): void {
     this.summands = next();
     for (let [i, length] = [0, next<number>()]; i < length; i++) this.parts[i] = next();
+  }
+}
+
+/** An input is a number of rows that have a value. */
+class ValueCount extends Sum {
+  override result(rows: number): number {
+    return super.result(rows) ?? 0;
   }
 }
 
@@ -338,6 +346,14 @@ const COUNT: Accumulator = { add: nothing, remove: nothing, result: (rows) => ro
 
 export const AGGREGATORS: Readonly<Record<AggregateKind, Aggregator>> = {
   count: { inputOf: () => 0, accumulator: () => COUNT, condense: () => undefined },
+  countValues: {
+    inputOf: (value) => {
+      settled(value, 'count');
+      return 1;
+    },
+    accumulator: () => new ValueCount(),
+    condense: (inputs, input) => addExactly(inputs as number[], input as number),
+  },
   sum: {
     inputOf: (value) => summand(value, 'sum'),
     accumulator: () => new Sum(),

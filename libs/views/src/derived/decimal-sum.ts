@@ -58,14 +58,14 @@ export const decimalInputOf = (value: unknown, scale: number, call: string): Inp
   return (typeof value === 'number' ? OF_NUMBER : OF_TEXT) + String(shift < 0 ? digits / factor : digits * factor);
 };
 
-const textOfUnits = (units: bigint, scale: number): string => {
+export const textOfUnits = (units: bigint, scale: number): string => {
   const digits = String(units < 0n ? -units : units).padStart(scale + 1, '0');
   const point = digits.length - scale;
   return (units < 0n ? '-' : '') + digits.slice(0, point) + (scale === 0 ? '' : '.') + digits.slice(point);
 };
 
 /** Divides, and rounds a half away from zero. The divisor is positive. */
-const roundedQuotient = (dividend: bigint, divisor: bigint): bigint =>
+export const roundedQuotient = (dividend: bigint, divisor: bigint): bigint =>
   (2n * dividend + (dividend < 0n ? -divisor : divisor)) / (2n * divisor);
 
 /** The result is a decimal text if any input is one, and otherwise a number. */

@@ -102,6 +102,7 @@ export interface WindowOptions<Row = unknown, Context = unknown> {
 /** A call with a scale or an order has a kind of its own, so that a release without those refuses it, and does not ignore them. */
 export type AggregateKind =
   | 'count'
+  | 'countValues'
   | 'sum'
   | 'avg'
   | 'min'

@@ -26,7 +26,7 @@ export {
 export { fold, type Fold, type FoldOptions, type StateOf } from '../index.js';
 export { DerivedView, Events, Groups, Stream, Table, TestViews } from '../index.js';
 export { avg, count, countDistinct, events, max, min, sum, table, testViews, top } from '../index.js';
-export { asc, collect, desc, median, percentile } from '../index.js';
+export { asc, collect, desc, median, percentile, round } from '../index.js';
 export type { DecimalOptions, DecimalText, JoinValue, NumericOrder, OrderBy, OrderValue, Ordered } from '../index.js';
 export { bytesOfKey, groupKey, textOfKey } from '../index.js';
 export type { Aggregate, Aggregated, DerivedViewOptions, RowOf, ViewDeclaration, WindowOptions } from '../index.js';
