@@ -55,7 +55,7 @@ const PUBLIC_NAMES = {
       Absent Aggregate AggregateCall AggregateKind AggregateStep Aggregated Aggregates Answer Answers AnyDerivedView AnyStream AppendOptions
       AppendResult Appended ArchiveRequest ArchiveRequestMessage Barrier BarrierOptions BarrierPoint Block BlockedValue By ChainStep
       CheckedCondition CheckedOperators CheckedWhere Column CommandLog CommandState Compaction CopiedStates CopiesRequest Decimal
-      DecimalOptions DecimalText DeclaredTopic Delays DerivedViewOptions Direction EitherStep Emit EventTopic EventsStep Extent
+      DecimalOptions DecimalText DeclaredTopic Delays DerivedViewOptions Direction DuringStep EitherStep Emit EventTopic EventsStep Extent
       ExternalFinding ExternalTopic ExtremeAggregate FetchResult FieldOf FinalWindow FinalWindowOptions FindSelection Flat Flushed Fold
       FoldContext FoldEvent FoldOptions FoldStep FoldTime FoldTimer FoldedEvent FoldedView Folding ForeignKey GroupFields Head IndexFunction
       IndexValue IntakeCalls JoinField JoinOptions JoinStep JoinValue KafkaWriteCalls KeyByStep KeyPlacesRequest LargeState Lateness
@@ -65,7 +65,7 @@ const PUBLIC_NAMES = {
       ReadCommandsRequest ReadOptions ReadPoint Reads Request Results RowChange RowFunction RowOf RowStep Rows ScanPage Selection Session
       SortBy SortedRange StateOf StatePage StateTable StreamCall StreamFoldOptions StreamMigration StreamOnlyStep StreamOptions StreamStep
       SummingAggregate TableItem TableStep TableValue TailChunk TailOptions Tailed Taking Target TestDeadLetter TestLateEvent TestRecord
-      TimeOptions TimedRecord TopicConfigs TopicOptions TtlChange UnionStep ValueJoinStep ValueLike ValueTopic ViewBackups ViewDeclaration ViewEvent
+      TimeBounds TimeOptions TimedRecord TopicConfigs TopicOptions TtlChange UnionStep ValueJoinStep ValueLike ValueTopic ViewBackups ViewDeclaration ViewEvent
       ViewOptions ViewQuery ViewStateChange ViewStateEntry ViewStep ViewType ViewUpkeep WatchChunk WatchEventMessage Where WindowFields
       WindowOptions WithConfigs`),
   },

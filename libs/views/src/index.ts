@@ -58,7 +58,7 @@ export { Drift } from './derived/dead-rows.js';
 export { InPlacePartition } from './derived/in-place-partition.js';
 export { type SourceLayout } from './derived/source-rows.js';
 export { type FedPartition, type SourcePartition } from './derived/source-partition.js';
-export { type DerivedViewOptions, type WindowOptions } from './derived/steps.js';
+export { type DerivedViewOptions, type TimeBounds, type WindowOptions } from './derived/steps.js';
 export { RowDates } from './derived/row-dates.js';
 export * from './derived/sources.js';
 export * from './derived/table.js';

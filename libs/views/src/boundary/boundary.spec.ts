@@ -140,6 +140,7 @@ const PLACES = {
         () => act({ n: 1 }),
       ),
     ),
+  'during.bounds': (act) => derived(left().during(() => act({ from: 0 }))),
   'joinMany.on': onValues('joinMany', 0),
   'joinMany.otherOn': onValues('joinMany', 1),
   'joinMany.combine': onValues('joinMany', 2),

@@ -112,6 +112,8 @@ export const problemOf = (step: ChainStep): string | null => {
     case 'whereExists':
     case 'whereNotExists':
       return otherProblem(step) ?? functionProblem(step.kind, step.on, step.otherOn ?? step.on);
+    case 'during':
+      return functionProblem(step.kind, step.bounds);
     case 'union':
       return otherProblem(step);
     case 'aggregate':

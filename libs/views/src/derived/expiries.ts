@@ -24,6 +24,11 @@ export class Expiries {
     return textOfSortedBytes(this.items.first!.slice(SORTABLE_NUMBER_CHARS));
   }
 
+  /** Whether the key is among the items with this time. */
+  has(key: string, time: number): boolean {
+    return time >= this.next && this.items.has(sortableNumber(time) + sortedBytesOf(key));
+  }
+
   /** Reads the frames of `items`. */
   *restore(): Loading {
     yield* this.items.restore();

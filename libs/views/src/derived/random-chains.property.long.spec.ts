@@ -187,7 +187,16 @@ const randomChain = (below: (bound: number) => number, depth: number, names: str
     new Map([...plain(sources)].flatMap(([key, row]) => change(key, row, sources)));
   const shifted = ({ g, n }: Row): Row => ({ g, n: n + 1 });
   const items = (row: Row): Row[] => [row, shifted(row)].slice(0, timeOf(row) % 3);
-  const kind = below(13);
+  const kind = below(16);
+  if (kind > 12) {
+    // The bounds lie within the time that a seed plays.
+    const fromOf = (row: Row): number => (row.n % 3 === 0 ? -Infinity : timeOf(row));
+    const untilOf = (row: Row): number => (row.n % 4 === 0 ? Infinity : timeOf(row) + (row.n % 17) + 3);
+    return {
+      rows: rows.during((row) => ({ from: fromOf(row), until: untilOf(row) })),
+      plain: each((key, row, { now }) => (fromOf(row) <= now && now < untilOf(row) ? [[key, row]] : [])),
+    };
+  }
   if (kind === 0)
     return { rows: rows.filter(({ n }) => n % 3), plain: each((key, row) => (row.n % 3 ? [[key, row]] : [])) };
   if (kind === 1) return { rows: rows.map(shifted), plain: each((key, row) => [[key, shifted(row)]]) };

@@ -36,7 +36,8 @@ const withDatesOf = (stored: unknown, parsed: unknown): unknown => {
 /** Returns the last step before this view that makes rows, and does not only drop some. */
 const originOf = ({ input }: ViewStep): ChainStep => {
   let step = input;
-  while (step.kind === 'filter' || step.kind === 'whereExists' || step.kind === 'whereNotExists') step = step.input;
+  while ('input' in step && ['filter', 'during', 'whereExists', 'whereNotExists'].includes(step.kind))
+    step = step.input;
   return step;
 };
 

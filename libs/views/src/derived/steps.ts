@@ -13,6 +13,7 @@ export type ChainStep =
   | TableStep
   | EventsStep
   | RowStep
+  | DuringStep
   | JoinStep
   | ValueJoinStep
   | UnionStep
@@ -46,6 +47,23 @@ export interface RowStep {
   readonly kind: 'filter' | 'map' | 'flatMap';
   readonly input: ChainStep;
   readonly apply: RowFunction;
+}
+
+export interface DuringStep {
+  readonly kind: 'during';
+  readonly input: ChainStep;
+  readonly bounds: RowFunction;
+}
+
+/** The time in which `during` keeps a row. Each bound is a `Date`, or a number of ms since 1970. */
+export interface TimeBounds {
+  /** The row is in the result from this moment on. Default: from the beginning. With null it never is, as `NULL <= now()` is not true. */
+  readonly from?: Date | number | null | undefined;
+  /**
+   * The row leaves the result at this moment. Default: never. With null it is never in the result, as `NULL > now()` is not true. Where
+   * null means "no end", write `until: row.endsAt ?? Infinity`.
+   */
+  readonly until?: Date | number | null | undefined;
 }
 
 export interface JoinStep {

@@ -13,6 +13,7 @@ import type {
   JoinStep,
   RowFunction,
   RowStep,
+  TimeBounds,
   ValueJoinStep,
   ViewStep,
   WindowOptions,
@@ -147,7 +148,8 @@ type ValueLike<Value> =
 
 /**
  * Rows by key, which follow the changes of their sources. All functions must be pure. `Date` gives one the time of its entry, or the later
- * one of a join. A row of an aggregate has none, so reading the clock there is reported.
+ * one of a join, and never the present: `during` compares with that. Reading the clock is reported for a row of an aggregate, which has no
+ * time, and for a row from PostgreSQL, whose time is only that of its arrival.
  */
 export class Table<Row> extends Rows<Row, string> {
   /** Keeps the rows for which `keeps` returns a truthy value. */
@@ -155,6 +157,19 @@ export class Table<Row> extends Rows<Row, string> {
   filter(keeps: (row: Row, key: string) => unknown): Table<Row>;
   filter(keeps: (row: Row, key: string) => unknown): Table<Row> {
     return new Table(this.followedBy('filter', keeps));
+  }
+
+  /**
+   * Keeps each row while log time is at or after its `from`, and before its `until`. It stands for a `WHERE` with `now()`: "the last 30 days"
+   * is `during((visit) => ({ until: visit.at.getTime() + 30 * DAY }))`, and "overdue" is `during((invoice) => ({ from: invoice.due }))`.
+   *
+   * - Rows enter and leave without any write. A default read is exact. Watches, `live` and `publishTo` follow within about a second.
+   * - Time that passes costs only the rows that cross a bound. The view keeps the key of each row that has a bound ahead. It also keeps a
+   *   row that has yet to enter, if that row comes from an aggregate, `flatMap` or another node.
+   * - A bound of another type, such as a text or an invalid `Date`, leaves its row out, and is reported.
+   */
+  during(bounds: (row: Row, key: string) => TimeBounds): Table<Row> {
+    return new Table({ kind: 'during', input: this.step, bounds: bounds as RowFunction });
   }
 
   /** Replaces each row, under the same key. */

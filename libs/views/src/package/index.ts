@@ -30,6 +30,7 @@ export { asc, collect, desc, median, percentile, round } from '../index.js';
 export type { DecimalOptions, DecimalText, JoinValue, NumericOrder, OrderBy, OrderValue, Ordered } from '../index.js';
 export { bytesOfKey, groupKey, textOfKey } from '../index.js';
 export type { Aggregate, Aggregated, DerivedViewOptions, RowOf, ViewDeclaration, WindowOptions } from '../index.js';
+export type { TimeBounds } from '../index.js';
 export type { Emit, FinalWindow, FinalWindowOptions, FoldEvent, FoldTimer, JoinOptions } from '../index.js';
 export type { Session, StreamFoldOptions, StreamOptions, TestLateEvent, TestRecord, TimeOptions } from '../index.js';
 export type { By, FieldOf, Operators, OrderFieldOf, OutputOf, SortBy, Where } from '../index.js';

@@ -210,6 +210,7 @@ const NOT_FOR_EVENTS = {
   leftJoinMany: 'use joinWithin() for other events, or aggregate the events first',
   whereExists: 'use lookup() and filter(), or aggregate the events first',
   whereNotExists: 'use lookup() and filter(), or aggregate the events first',
+  during: 'use window() with keepMs, or aggregate the events first',
   union: 'aggregate the events first, or send both to one topic with to()',
   view: 'aggregate the events first, send them to a topic with to(), or use table() for the latest value of each key',
 };
