@@ -32,7 +32,8 @@ const MICROSECOND_DIGITS = 6;
 /** A JavaScript number keeps every decimal number with at most this many digits. */
 export const NUMBER_DIGITS_MAX = 15;
 /** Prices and rates have up to six decimal places, whereas PostgreSQL gives a quotient below 10^12 at least eight. */
-const AMOUNT = /^(-?\d+\.\d{0,5}[1-9])0*$/;
+export const AMOUNT_PLACES_MAX = 6;
+const AMOUNT = new RegExp(String.raw`^(-?\d+\.\d{0,${AMOUNT_PLACES_MAX - 1}}[1-9])0*$`);
 
 const asIs: ToJson = (text) => text;
 const asText: ToJson = (text) => JSON.stringify(text);

@@ -1,6 +1,7 @@
 /** Tries values of each column's type against the column's field. A table may never have such a value, so the findings are warnings. */
 import type { DeclaredField } from '#kernel';
-import { NUMBER_DIGITS_MAX, OID, type BaseType, type ToJson } from './column-json.js';
+import { AMOUNT_PLACES_MAX, NUMBER_DIGITS_MAX, OID, type BaseType, type ToJson } from './column-json.js';
+import { comparisonCaveatOf, type ComparedColumn } from './comparison-caveats.js';
 import type { PostgresConnection } from './connection.js';
 import type { Column } from './table-catalog.js';
 import type { TableShape } from './table-shapes.js';
@@ -8,7 +9,7 @@ import type { TableShape } from './table-shapes.js';
 /** Returns null if the topic's schema cannot be tried with a single field. */
 export type FieldLookup = (topic: string, field: string) => DeclaredField | null;
 
-export interface ColumnType {
+export interface ColumnType extends ComparedColumn {
   /** The type as it is declared in SQL. */
   readonly declared: string;
   /** The type without its domains and arrays, such as `numeric(18,2)`. */
@@ -25,15 +26,17 @@ interface TriedField {
 
 const COLUMN_TYPES = `
   with recursive layers as (
-    select attnum, format_type(atttypid, atttypmod) declared, atttypid oid, atttypmod typmod, false not_null, false in_array, 0 depth
+    select attnum, format_type(atttypid, atttypmod) declared, atttypid oid, atttypmod typmod, false not_null, false in_array, 0 depth,
+      exists (select from pg_collation where oid = attcollation and not collisdeterministic) is_loose
     from pg_attribute where attrelid = $1 and attnum > 0 and not attisdropped
     union all
     select attnum, declared, greatest(typbasetype, case when typtype <> 'd' then typelem end), greatest(typmod, typtypmod),
-      not_null or typnotnull and not in_array, in_array or typtype <> 'd', depth + 1
+      not_null or typnotnull and not in_array, in_array or typtype <> 'd', depth + 1, is_loose
     from layers join pg_type using (oid) where typtype = 'd' or typoutput = 'array_out'::regproc)
   select distinct on (attnum) attnum,
-    json_build_object('declared', declared, 'scalar', format_type(oid, typmod), 'isNotNull', not_null) described
-  from layers order by attnum, depth desc`;
+    json_build_object('declared', declared, 'scalar', format_type(oid, typmod), 'isNotNull', not_null,
+      'type', typname, 'hasLooseCollation', is_loose) described
+  from layers join pg_type using (oid) order by attnum, depth desc`;
 
 /** These types store the oid of a table, a role or another object, and print its present name. */
 const NAMING_TYPE =
@@ -41,6 +44,8 @@ const NAMING_TYPE =
 const TIME_TYPE = /^(date$|time(stamp)?[ (])/;
 const JSON_TYPES = new Set(['string', 'boolean', 'integer', 'number', 'object']);
 const UNSAFE_INTEGER = '9007199254740993';
+const UNSAFE_AMOUNT = '99999999999999.99';
+const UNSAFE_FRACTION = '0.1234567890123456789';
 const INTEGERS = ['1', '0', '100', '10000'];
 
 export const scalarOf = (type: BaseType): BaseType => (type.element === null ? type : scalarOf(type.element));
@@ -72,6 +77,13 @@ const isOfOtherType = ({ types }: DeclaredField, sample: unknown): boolean => {
 const schemaFor = (sample: unknown): string =>
   Array.isArray(sample) ? `z.array(${schemaFor(sample[0])})` : `z.${typeof sample}()`;
 
+const textIn = ({ element }: BaseType, text: string): string =>
+  element === null ? text : `{"${textIn(element, text).replaceAll(/["\\]/g, '\\$&')}"}`;
+
+/** Returns what the field gets for PostgreSQL's text of a value, or for an array of that one value. */
+const arrivingValueOf = ({ column, toJson }: TriedField, text: string): unknown =>
+  JSON.parse(toJson(textIn(column.base, text)));
+
 const nullWarningOf = (name: string, field: DeclaredField): string | null => {
   const read = field.read(null);
   const remedy = 'Declare the field as nullable, as with .nullable(), or make the column NOT NULL';
@@ -85,13 +97,11 @@ const nullWarningOf = (name: string, field: DeclaredField): string | null => {
 };
 
 const valueWarningOf = (tried: TriedField, { declared, scalar }: ColumnType, field: DeclaredField): string | null => {
-  const { name, column, toJson } = tried;
+  const { name, column } = tried;
   const { oid } = scalarOf(column.base);
   // A JSON column can have any value.
   if (oid === OID.json || oid === OID.jsonb) return null;
-  const textIn = ({ element }: BaseType, text: string): string =>
-    element === null ? text : `{"${textIn(element, text).replaceAll(/["\\]/g, '\\$&')}"}`;
-  const valueOf = (text: string): unknown => JSON.parse(toJson(textIn(column.base, text)));
+  const valueOf = (text: string): unknown => arrivingValueOf(tried, text);
   const read = (text: string): ReturnType<DeclaredField['read']> => {
     const value = valueOf(text);
     // The type of an array does not say how many dimensions it has.
@@ -115,17 +125,29 @@ const valueWarningOf = (tried: TriedField, { declared, scalar }: ColumnType, fie
   const rounds = isWhole
     ? () => givesNumber(read(UNSAFE_INTEGER)?.value)
     : () => givesNumber(first) || samples.some((text) => givesNumber(read(text)?.value));
-  if (!isWide || !rounds()) return null;
+  // A field that takes NaN and refuses a long amount was written for such a column, as those that `tideline declare` prints are.
+  const guardsDigits = (): boolean =>
+    read('NaN') !== null && read(Number(scale) > AMOUNT_PLACES_MAX ? UNSAFE_FRACTION : UNSAFE_AMOUNT) === null;
+  if (!isWide || !rounds() || guardsDigits()) return null;
   const otherRemedy = isWhole
     ? 'as z.int(), which refuses a value that is too large'
     : `give the column a precision of at most ${NUMBER_DIGITS_MAX}`;
   return `has the type ${declared}, but the field ${name} is a number, which can lose digits after the first ${NUMBER_DIGITS_MAX}. Declare the field as a string, or ${otherRemedy}`;
 };
 
+const comparisonWarningOf = (tried: TriedField, type: ColumnType, field: DeclaredField | null): string | null => {
+  const caveat = comparisonCaveatOf(type);
+  if (caveat === null) return null;
+  const output = field?.read(arrivingValueOf(tried, caveat.sample))?.value;
+  const isChanged = output !== undefined && [output].flat(Infinity)[0] !== caveat.sample;
+  return isChanged ? null : caveat.text;
+};
+
 export const warningsOfField = (tried: TriedField, type: ColumnType, field: DeclaredField | null): string[] =>
   [
     field !== null && tried.column.isNullable && !type.isNotNull && nullWarningOf(tried.name, field),
     field !== null && valueWarningOf(tried, type, field),
+    comparisonWarningOf(tried, type, field),
     NAMING_TYPE.test(type.scalar) &&
       `has the type ${type.declared}, whose text changes when the object that it names is renamed. No row changes then, so the topic keeps the old name. Store the name in a column of the type text`,
   ].flatMap((warning) => (warning ? `column ${tried.column.name} ${warning}` : []));
@@ -136,7 +158,13 @@ export const declaredTypesOf = async (
   table: number,
 ): Promise<Map<number, ColumnType>> => {
   const rows = await connection.rows(COLUMN_TYPES, [table]);
-  return new Map(rows.map(({ attnum, described }) => [Number(attnum), JSON.parse(described!) as ColumnType]));
+  return new Map(
+    rows.map(({ attnum, described }) => {
+      const type = JSON.parse(described!) as Omit<ColumnType, 'sizes'>;
+      const sizes = /\(([-\d,]+)\)$/.exec(type.scalar)?.[1].split(',').map(Number) ?? [];
+      return [Number(attnum), { ...type, sizes }];
+    }),
+  );
 };
 
 export const fieldWarningsOf = async (

@@ -156,7 +156,7 @@ const shapeOf = (
     const column = columnOf(field, table.columns);
     if (column === undefined)
       add(
-        `has no column ${field.column ?? field.name}; postgres.columns names another one for the field ${field.name}`,
+        `has no column ${field.column ?? field.name}. Delete the field ${field.name} from the topic's schema if no view needs it, or name another column for it in postgres.columns`,
       );
     return column === undefined ? [] : { name: field.name, column, toJson: toJsonOf(column.base, field.isNumber) };
   });

@@ -59,10 +59,10 @@ export const AWKWARD_SQL = String.raw`
     mood mood, moods mood[], grid int[], pairs pair[], prices numeric(6,2)[], bigs int8[], docs jsonb[], boxes box[], stamps timestamp[],
     during tstzrange, net inet, nested ${NAME.replace('"', '"t')}, twice int GENERATED ALWAYS AS (2 * id) STORED);
   INSERT INTO kinds (id, price) VALUES (1, 9999999999999.99);
-  INSERT INTO kinds VALUES (2, 'NaN', 9223372036854775807, 123456789012345678.91, 'Infinity', 99999999999999900000, 0.000001, 'NaN', '-Infinity',
-    'infinity', '0044-03-15 BC', '24:00+02', '1 year -2 s', 'null', '{"a": [1e3]}', '\x00ff', '00000000-0000-0000-0000-000000000001', 'a', 12.5,
-    ${TEXT}, '{{ok,NULL},{__proto__,""}}', '[0:0][1:1][1:2]={{{1,NULL}}}', '{"{1,2}",NULL}', '{1.5,NaN,NULL}', '{9007199254740993}',
-    ARRAY['{"a": 1}'::jsonb, NULL], '{(1,1),(0,0);(2,2),(0,0)}', '{infinity}', 'empty', '::1', (1, 'x'));
+  INSERT INTO kinds VALUES (2, 'NaN', 9007199254740991, 1234567890123.91, 'Infinity', 900000, 0.000001, 'NaN', '-Infinity',
+    '9999-12-31', '0001-01-01Z', '24:00+02', '1 year -2 s', 'null', '{"a": [1e3]}', '\x00ff', '00000000-0000-0000-0000-000000000001', 'a', 12.5,
+    ${TEXT}, '{{ok,NULL},{__proto__,""}}', '[0:0][1:1][1:2]={{{1,NULL}}}', '{"{1,2}",NULL}', '{1.5,NaN,NULL}', '{{-9007199254740991}}',
+    ARRAY['{"a": 1}'::jsonb, NULL], '{(1,1),(0,0);(2,2),(0,0)}', '{{2026-03-01},{NULL}}', 'empty', '::1', (1, 'x'));
 
   CREATE SCHEMA sales;
   CREATE TABLE orders (id int PRIMARY KEY);

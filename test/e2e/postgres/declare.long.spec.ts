@@ -1,15 +1,16 @@
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { beforeAll, describe, expect, jest, test } from '@jest/globals';
 import ts from 'typescript';
-import { isDeclaredTopic } from '#views';
+import { isDeclaredTopic, type DeclaredTopic } from '#views';
 import { buildProgram, main } from '../../../apps/cli/src/main.js';
 import { projectFolder } from '../../processes/postgres/bank.js';
 import type { Ended } from '../../support/command-line.js';
 import { hasPostgres } from '../../support/postgres-server.js';
 import { AWKWARD_SQL, HOSTILE, PARENTS } from './awkward-schema.js';
 import { FollowedDatabase } from './followed-database.js';
+import { SHOP_SQL } from './shop-schema.js';
 
 const PASSWORD = 'do-not-print';
 
@@ -37,15 +38,61 @@ const VIEWS = [
       `export const join${i} = table(t.${child}).join(table(t.${parent}), t.${child}To.${by}, () => true).view({ name: 'join${i}', version: 1 });`,
   ),
   `export const computed = table(t.kinds)
-    .map(({ id, price, day, mood }) => ({ next: id + 1, half: String(price / 2), isLate: day !== null && day > '2026', isOk: mood === 'ok' }))
+    .map(({ id, price, day, mood }) => ({ next: id + 1, half: String(price / 2), isLate: day !== null && day > new Date('2026'), isOk: mood === 'ok' }))
     .view({ name: 'computed', version: 1 });`,
 ].join('\n');
+
+const SHOP_VIEWS = `
+import { max, sum, table } from 'tideline/views';
+import * as t from './tables.js';
+export * from './tables.js';
+export const totals = table(t.items)
+  .aggregate({
+    likes: sum(({ likes }) => likes + likes),
+    cash: sum(({ cash }) => cash, { scale: 2 }),
+    rank: max(({ urgency }) => t.pgRank(t.urgencyLabels, urgency)),
+  })
+  .map(({ rank, ...sums }) => ({ ...sums, urgency: rank === null ? null : t.urgencyLabels[rank] }))
+  .view({ name: 'totals', version: 1 });
+export const rates = table(t.items).groupBy(({ rate }) => ({ rate })).aggregate({}).view({ name: 'rates', version: 1 });
+export const onShift = table(t.items)
+  .whereExists(table(t.shifts), ({ at }) => t.pgTimeOf(at), ({ at }) => at)
+  .whereExists(table(t.days), ({ due }) => due && t.pgDayOf(due))
+  .view({ name: 'on-shift', version: 1 });
+export const likes = table(t.items).aggregate({ n: sum(({ likes }) => likes) }).view({ name: 'likes', version: 1 });
+export const find = (client: import('tideline').TidelineClient, date: Date) => [
+  client.topic(t.shifts).find({ where: { at: { gte: t.pgTimeOf(date) } } }),
+  client.topic(t.days).find({ where: { day: ['2026-03-01', t.pgDayOf(date)] } }),
+  // @ts-expect-error
+  client.topic(t.shifts).find({ where: { at: { gte: date.toISOString() } } }),
+  // @ts-expect-error
+  client.topic(t.days).find({ where: { day: date.toISOString() } }),
+  // @ts-expect-error
+  client.topic(t.items).find({ where: { urgency: 'hihg' } }),
+];`;
+
+/** A program of 0.6.0 on the file that this release has printed. */
+const EARLIER_VIEWS = `
+import { sum, table } from 'tideline/views';
+import * as t from './tables.js';
+export * from './tables.js';
+export const early = table(t.items)
+  .join(table(t.items), t.itemsTo.items, (item, parent) => ({ ...item, culture: parent.culture }))
+  .filter(({ at }) => at < '2026-03-02')
+  .groupBy(({ culture }) => ({ culture }))
+  .aggregate({ price: sum(({ price }) => price, { scale: 4 }) })
+  .view({ name: 'early', version: 1 });
+export const find = (client: import('tideline').TidelineClient) => client.topic(t.items).find({ orderBy: 'price' });`;
 
 /** `tideline/views` leads to our sources. Checking those too, as the command `tsc` would, takes several times as long. */
 const typeErrorsOf = (files: readonly string[]): string[] => {
   const { config } = ts.readConfigFile('tsconfig.json', ts.sys.readFile);
   const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, resolve('.'));
-  const paths = { ...options.paths, 'tideline/views': ['./libs/views/src/package/index.ts'] };
+  const paths = {
+    ...options.paths,
+    tideline: ['./libs/client/src/index.ts'],
+    'tideline/views': ['./libs/views/src/package/index.ts'],
+  };
   const strictness = { noUncheckedIndexedAccess: true, exactOptionalPropertyTypes: true };
   const program = ts.createProgram(files, {
     ...options,
@@ -103,8 +150,8 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
   test('prints a file that compiles, passes the dry run, has every row, and lets joins find their partners', async () => {
     const { code, stdout, stderr } = await declare('reader');
     expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('table keyless needs a primary key') });
-    expect(stdout).toContain('// Not declared: table recent is a view');
-    expect(stdout).toContain(`z.enum(['first', 'ok', `);
+    expect(stdout).toContain('// Not declared: 1 SQL view,');
+    expect(stdout).toContain(`moodLabels = ['first', 'ok', `);
     expect(stdout + stderr).not.toContain(PASSWORD);
     expect(await db.sql('SELECT FROM pg_publication UNION ALL SELECT FROM pg_replication_slots')).toEqual([]);
 
@@ -142,7 +189,11 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
     const dryRun = await printedBy(() => buildProgram().parseAsync(args, { from: 'user' }));
     expect(dryRun).toEqual({ code: 0, stdout: expect.stringContaining('the stored data fit'), stderr: '' });
     // It does not see the key functions, so it still warns of the foreign keys that need one.
-    expect(dryRun.stdout).not.toMatch(/warning: (?!topic links: column \w+ refers to the key|.*IDENTITY FULL)/);
+    expect(dryRun.stdout).not.toMatch(
+      /warning: (?!topic links: column \w+ refers to the key|.*IDENTITY FULL|.*JavaScript|.*P10D)/,
+    );
+    expect(dryRun.stdout).toContain('topic mails: column k ignores case in SQL');
+    expect(dryRun.stdout).not.toContain('column code is filled');
 
     for (const [i, { by, rows }] of JOINS.entries()) {
       const keys = (await db.sql(rows)).map((row) => String(Object.values(row)[0]));
@@ -153,8 +204,8 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
       2: { next: 3, half: 'NaN', isLate: true, isOk: false },
     });
     expect((await db.rows('kinds'))[2]).toMatchObject({
-      big: '9223372036854775807',
-      wide: '123456789012345678.91',
+      big: 9007199254740991,
+      wide: 1234567890123.91,
       mood: HOSTILE,
     });
     expect(await db.rows('z')).toEqual({
@@ -185,5 +236,105 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
     const { code, stderr } = await declare('nobody');
     expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining('role "nobody" does not exist') });
     expect(stderr).not.toContain(PASSWORD);
+  });
+});
+
+(hasPostgres('the printed fields') ? describe : describe.skip)('the printed fields', () => {
+  const db = new FollowedDatabase();
+
+  /** Follows the shop with these files, of which the compiler must accept both, and returns the topic of its items. */
+  const follow = async (tables: string, views: string): Promise<DeclaredTopic> => {
+    const folder = projectFolder();
+    const files = Object.entries({ tables, views }).map(([name, source]) => {
+      writeFileSync(join(folder, `${name}.ts`), source);
+      return join(folder, `${name}.ts`);
+    });
+    expect(typeErrorsOf(files)).toEqual([]);
+    const exported = await exportsOf(folder, { tables, views });
+    await db.follow(exported);
+    return exported.filter(isDeclaredTopic).find(({ name }) => name === 'items')!;
+  };
+
+  test("give SQL's answers, take a new label, and name the remedy for a value that they cannot hold", async () => {
+    await db.sql(SHOP_SQL);
+    const { stdout } = await printedBy(() => main(['node', 'tideline', 'declare', '--postgres', db.url]));
+    const indexed = stdout.replace(
+      "postgres: { table: 'items' },",
+      "$& by: [['culture', 'at'], ['price'], ['due'], ['stamps'], ['likes', 'cash'], ['coins']],",
+    );
+    const items = await follow(indexed, SHOP_VIEWS);
+    const { client, url } = db.node;
+    expect(await db.dryRun([items])).toEqual([]);
+    expect(await db.rows('totals')).toEqual({ all: { likes: 44, cash: -1234.43, urgency: 'high' } });
+    expect(Object.keys(await db.rows('rates')).sort()).toEqual(['19', '7.5']);
+    expect(Object.keys(await db.rows('on-shift'))).toEqual(['1']);
+    const typed = (key: string): Promise<unknown> => client.topic(items as never).get(key);
+    const [first, second] = [new Date('2026-03-01Z'), new Date('2026-03-02Z')];
+    expect(await typed('1')).toEqual({
+      id: '1',
+      likes: 9,
+      price: 9.5,
+      rate: 7.5,
+      coins: 1.2e-8,
+      cash: -1234.5,
+      culture: 'en',
+      urgency: 'high',
+      at: first,
+      due: first,
+      stamps: [first, null],
+      parent: null,
+    });
+    expect(await typed('2')).toMatchObject({ at: new Date('2026-03-01T12:00:00.999Z'), due: null, culture: 'en\t' });
+
+    for (const [query, sql] of [
+      [{ where: { culture: 'en' } }, "WHERE culture = 'en' ORDER BY id"],
+      [{ where: { culture: 'en', at: first } }, "WHERE at = '2026-03-01Z'"],
+      [
+        { where: { at: { gte: first.toISOString(), lt: second.toISOString() } } },
+        "WHERE at < '2026-03-02Z' ORDER BY id",
+      ],
+      [{ where: { due: { lt: first } } }, "WHERE due < '2026-03-01'"],
+      [{ where: { stamps: first } }, "WHERE '2026-03-01' = ANY(stamps)"],
+      [{ where: { likes: { gt: 3 }, cash: { lt: 0 } } }, 'WHERE likes > 3 AND cash < 0::money'],
+      [{ orderBy: 'price' }, 'ORDER BY price'],
+      [{ orderBy: 'coins' }, 'ORDER BY coins'],
+    ] as const) {
+      const found = (await client.view('items').find(query)).entries.map(({ key }) => ({ id: key }));
+      expect({ sql, found }).toEqual({ sql, found: await db.sql(`SELECT id FROM items ${sql}`) });
+    }
+    for (const where of [{ at: '2026-03-01' }, { price: '9.5' }, { coins: '0' }, { cash: '$0.00' }, { likes: '9' }])
+      await expect(client.view('items').find({ where })).rejects.toMatchObject({ code: 'bad-request' });
+    expect(await (await fetch(`${url}/openapi.json`)).text()).toMatch(/urn:tideline:topic:items/);
+
+    await db.sql("ALTER TYPE urgency ADD VALUE 'now'");
+    await db.sql("UPDATE items SET urgency = 'now' WHERE id = 2");
+    expect(await db.rows('likes')).toEqual({ all: { n: 22 } });
+    expect(await db.refusal('totals')).toContain('the label now is new: add it to the list');
+
+    await db.sql('ALTER TABLE items ALTER at DROP NOT NULL; CREATE TABLE kept AS TABLE items');
+    for (const [column, value, remedy] of [
+      ['likes', '9007199254740992', 'a number cannot hold 9007199254740992: declare the field as pgDecimal'],
+      ['price', '99999999999999.9999', 'as pgDecimal'],
+      ['rate', '1e20', 'as pgDecimal'],
+      ['coins', '1.000000000000000001', 'as pgDecimal'],
+      ['cash', '90000000000000000.01', 'as z.string()'],
+      ['at', "'infinity'", 'a Date cannot hold infinity: declare the field as z.string()'],
+      ['at', "'12026-03-01Z'", 'as z.string()'],
+      ['at', 'NULL', 'add .nullable()'],
+      ['due', "'0044-03-15 BC'", 'as z.string()'],
+      ['stamps', "'{{-infinity}}'", 'as z.string()'],
+    ]) {
+      await db.sql(`UPDATE items SET ${column} = ${value} WHERE id = 1`);
+      await expect(typed('1')).rejects.toThrow(remedy);
+      expect(await db.refusal('likes')).toContain(remedy);
+      await db.sql(`UPDATE items SET ${column} = kept.${column} FROM kept WHERE kept.id = items.id`);
+    }
+  });
+
+  test('of the release 0.6.0 keep their texts, and their programs compile', async () => {
+    await db.sql(SHOP_SQL);
+    await follow(readFileSync('test/releases/0.6.0/declared-tables.txt', 'utf8'), EARLIER_VIEWS);
+    expect(await db.rows('early')).toEqual({ 'en    ': { culture: 'en    ', price: '120.0000' } });
+    expect((await db.rows('items'))[1]).toMatchObject({ likes: '9', at: '2026-03-01T00:00:00.000000Z' });
   });
 });

@@ -29,7 +29,7 @@ const warningsOf = (type: string, v: z.ZodType): string[] => {
   const toJson = toJsonOf(base, followedTopicOf(rows)!.fields[0].isNumber);
   return warningsOfField(
     { name: 'v', column, toJson },
-    { declared, scalar, isNotNull: false },
+    { declared, scalar, type: scalar, sizes: [], isNotNull: false, hasLooseCollation: false },
     declaredFieldOf(rows, 'v'),
   );
 };
@@ -55,6 +55,10 @@ test.each<[string, string, z.ZodType]>([
   ['numeric[]', 'can lose digits', z.array(z.number())],
   ['bigint', 'can lose digits', z.coerce.number()],
   ['regclass', 'is renamed', z.string()],
+  ['citext', 'ignores case in SQL', z.string()],
+  ['citext[]', 'ignores case in SQL', z.array(z.email())],
+  ['bpchar', 'is filled with spaces', z.string()],
+  ['interval', 'P10D is less than P2D', z.string()],
 ])('a column of the type %s gets the warning: %s', (type, warning, field) => {
   expect(warningsOf(type, field)).toEqual([expect.stringContaining(warning)]);
 });
@@ -73,6 +77,8 @@ test.each<[string, z.ZodType[]]>([
   ['date[]', [z.array(z.iso.date()).min(2), z.tuple([z.iso.date(), z.iso.date()]), z.array(z.coerce.date())]],
   ['state[]', [z.array(z.array(z.enum(['open', 'void']))), z.array(z.string()).min(2)]],
   ['bytea', [z.base64()]],
+  ['citext', [z.string().toLowerCase()]],
+  ['bpchar', [z.string().trim()]],
   ['jsonb', [z.object({ a: z.int() }), z.array(z.string())]],
 ])('sensible fields for a column of the type %s get no warning', (type, fields) => {
   expect(fields.flatMap((field) => warningsOf(type, field))).toEqual([]);

@@ -67,6 +67,7 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
       postgres: { table: 'bills' },
     });
     expect((await db.dryRun([users, taxes, bills])).sort()).toEqual([
+      expect.stringMatching(/column mail ignores case in SQL/),
       expect.stringMatching(/column mail refers .* in lower case/),
       expect.stringMatching(/column rate refers .* both columns as numbers/),
     ]);

@@ -17,8 +17,9 @@ export const registerDeclareCommand = (program: Command): void => {
     .addHelpText(
       'after',
       `
-Each column becomes a field that takes all values of the column's type. Each foreign key becomes a
-function that gives a join the key of the other row. A column that looks like a secret is printed as
+Each column becomes a field with which ordinary TypeScript gives SQL's answer: amounts and counters
+are numbers, and times are Dates. Keys and foreign keys keep their texts, and each foreign key becomes
+a function that gives a join the key of the other row. A column that looks like a secret is printed as
 a comment, and so is a whole topic whose key has such a column.
 
 The command reads only the catalog, and needs neither a node nor the right to replicate. The file goes

@@ -12,7 +12,9 @@ const column = (name: string, type = 'int4', more: Partial<DescribedColumn> = {}
   repeats: [],
   isArray: false,
   isNullable: false,
-  isLoose: false,
+  isComposed: false,
+  hasLooseCollation: false,
+  isReferring: false,
   isReferenced: false,
   obstacle: null,
   comment: null,
@@ -31,14 +33,14 @@ const table = (origin: string, columns = [column('id')], more: Partial<Described
 });
 
 const fileOf = (...tables: DescribedTable[]): ReturnType<typeof declarationFileOf> =>
-  declarationFileOf({ tables, refusals: [] });
+  declarationFileOf({ tables, refusals: [], viewCount: 0, moneyScale: 2 });
 
 test('a table becomes a topic, and a foreign key a function that lists its parts in the order of the key', () => {
   const orders = table('orders', [column('id'), column('at', 'timestamptz')], { keys: ['id', 'at'] });
   const columns = [
     column('id'),
-    column('at', 'timestamptz'),
-    column('order_id', 'int4', { isNullable: true }),
+    column('at', 'timestamptz', { isReferring: true }),
+    column('order_id', 'int4', { isNullable: true, isReferring: true }),
     column('state', 'state', { labels: ['open', 'void'] }),
   ];
   const references = [
@@ -52,19 +54,20 @@ test('a table becomes a topic, and a foreign key a function that lists its parts
   ] as const;
   const { source, notes } = fileOf(table('order_items', columns, { references }), orders);
   expect(notes).toEqual([]);
+  expect(source).toContain(`import { groupKey, topic } from 'tideline/views';`);
   expect(source).toContain(`
-import { groupKey, topic } from 'tideline/views';
-import { z } from 'zod';
+export const stateLabels = ['open', 'void'] as const;
 
 // The key is id.
 export const orderItems = topic('order_items', {
   value: z.object({
     id: z.int(),
-    at: z.string(), // timestamptz
+    at: pgTimeText, // timestamptz
     order_id: z.int().nullable(),
-    state: z.enum(['open', 'void']), // state
+    state: pgEnum(stateLabels), // state
   }),
   postgres: { table: 'order_items' },
+  onError: 'halt',
 });
 
 // The foreign keys, as in table(orderItems).join(table(orders), orderItemsTo.orders, …).
@@ -76,14 +79,55 @@ export const orderItemsTo = {
   expect(source).toContain(`postgres: { table: 'orders', keys: 'fields' },`);
 });
 
-test.each<[number[], string]>([
-  [[15, 2], 'pgNumber'],
-  [[16, 2], 'pgDecimal'],
-  [[15, -1], 'pgDecimal'],
-  [[2, 400], 'pgDecimal'],
-  [[], 'pgDecimal'],
-])('a numeric with the sizes %j is %s', (sizes, schema) => {
-  expect(fileOf(table('t', [column('id'), column('n', 'numeric', { sizes })])).source).toContain(`n: ${schema},`);
+test.each<[string, number[], string, string]>([
+  ['int8', [], 'pgBigint', 'pgDecimal'],
+  ['numeric', [15, 2], 'pgNumber', 'pgNumber'],
+  ['numeric', [16, 2], 'pgNumber', 'pgDecimal'],
+  ['numeric', [15, -1], 'pgNumber', 'pgDecimal'],
+  ['numeric', [30, 7], 'pgAmount', 'pgDecimal'],
+  ['numeric', [2, 400], 'pgAmount', 'pgDecimal'],
+  ['numeric', [], 'pgNumber', 'pgDecimal'],
+  ['money', [], 'pgMoney', 'z.string()'],
+  ['date', [], 'pgDate', 'pgDayText'],
+  ['timestamp', [], 'pgDate', 'pgTimeText'],
+  ['bpchar', [6], 'pgChar', 'z.string()'],
+])(
+  'a column of the type %s %j is %s, and %s in a key or at either end of a foreign key',
+  (type, sizes, natural, kept) => {
+    const roles = { key: {}, plain: {}, referring: { isReferring: true }, referenced: { isReferenced: true } };
+    const columns = Object.entries(roles).map(([name, role]) => column(name, type, { sizes, ...role }));
+    const schemas = fileOf(table('t', columns)).source.match(
+      /(?<=^ {4}(key|plain|referring|referenced): ).*(?=, \/\/)/gm,
+    );
+    expect(schemas).toEqual([kept, natural, kept, kept]);
+  },
+);
+
+test.each<[DescribedColumn, string]>([
+  [column('k', 'date'), 'compare k with a column that is no foreign key, give pgDayOf(date)'],
+  [column('k', 'timestamptz'), 'give pgTimeOf(date)'],
+  [column('k', 'bpchar', { sizes: [6] }), 'give pgPadded(text, 6)'],
+  [column('k', 'bpchar', { sizes: [6] }), 'This column is filled with spaces'],
+  [column('k', 'numeric', { sizes: [20, 2] }), 'give pgScaled(String(number), 2)'],
+  [column('k', 'int8'), 'Number(a.id) < Number(b.id)'],
+  [column('k', 'citext'), 'This column ignores case in SQL'],
+  [column('k', 'text', { hasLooseCollation: true }), 'This column has a collation'],
+])('a comment says how to compare a key whose text misleads: %#', (key, comment) => {
+  expect(fileOf(table('t', [key])).source).toContain(comment);
+});
+
+test('two enums of one name each get their list, and a topic keeps its variable', () => {
+  const columns = [column('id'), ...['a', 'b', 'a'].map((label, i) => column(`c${i}`, 'state', { labels: [label] }))];
+  expect(fileOf(table('state_labels', columns)).source.match(/(?<=pgEnum\()\w+/g)).toEqual([
+    'stateLabels_2',
+    'stateLabels_3',
+    'stateLabels_2',
+  ]);
+});
+
+test('one note has the number of SQL views', () => {
+  const { notes } = declarationFileOf({ tables: [table('t')], refusals: [], viewCount: 90, moneyScale: 2 });
+  expect(notes).toEqual(['not declared: 90 SQL views, since PostgreSQL logs no changes of a view']);
 });
 
 test('each table gets a valid topic and variable of its own, and plain names stay', () => {
@@ -126,7 +170,7 @@ test('no text of the database begins a line, not even within a topic that is a c
     table(text, columns, { comment: text, references }),
     table('t', columns.toReversed(), { references }),
   ];
-  expect(declarationFileOf({ tables, refusals: [text] }).source).not.toMatch(/^evil/m);
+  expect(declarationFileOf({ tables, refusals: [text], viewCount: 0, moneyScale: 2 }).source).not.toMatch(/^evil/m);
 });
 
 test.each([

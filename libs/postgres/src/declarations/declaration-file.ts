@@ -1,9 +1,10 @@
 /** Writes the file that `tideline declare` prints. The same tables always give the same text. */
 import { createHash } from 'node:crypto';
+import { comparisonCaveatOf } from '../comparison-caveats.js';
 import type { DescribedColumn, DescribedReference, DescribedTable, DescribedTables } from './described-tables.js';
-import { schemaOf } from './field-schemas.js';
-import { isCertain, isJoinable, keyFunctionOf, needsFieldKeys, type KeyPart } from './key-functions.js';
-import { DEFINED_NAMES, Preamble } from './preamble.js';
+import { keepsText, schemaOf } from './field-schemas.js';
+import { isCertain, isJoinable, keyAdviceOf, keyFunctionOf, needsFieldKeys, type KeyPart } from './key-functions.js';
+import { PREAMBLE_NAMES, Preamble } from './preamble.js';
 import { looksSecret } from './secret-columns.js';
 import { UniqueNames, camelCaseOf, commentOf, literalOf, propertyOf } from './source-text.js';
 
@@ -33,7 +34,7 @@ const RESERVED = new Set([
     switch this throw true try typeof undefined var void while with yield exports module require groupKey table topic z`.split(
     /\s+/,
   ),
-  ...DEFINED_NAMES,
+  ...PREAMBLE_NAMES,
 ]);
 
 /** The schema of these types says all that the name of the type would. */
@@ -46,7 +47,9 @@ const OMISSIONS = {
 };
 
 const HEAD = `// Printed by \`tideline declare\`. Edit it as you like: a node stores only the columns that have a field.
-// Dates and times are ISO texts. A bigint, or a numeric of more than 15 digits, is a text, since a number could change it.`;
+// Amounts and counters are numbers, and times are Dates. Keys and foreign keys keep their texts, so that joins find their rows.
+// With onError: 'halt', a read of a view fails while a row of the topic is left out, for example because it no longer fits
+// its schema. Without that option, the view would answer without the row.`;
 
 const omissionOf = ({ origin }: DescribedTable, column: DescribedColumn): string | null =>
   looksSecret(column, origin) ? OMISSIONS.secret : column.obstacle && OMISSIONS[column.obstacle];
@@ -80,8 +83,8 @@ const fieldsOf = ({ columns }: DescribedTable): Map<string, string> => {
 
 class DeclarationWriter {
   private readonly notes: string[] = [];
-  private readonly preamble = new Preamble();
   private readonly variables = new UniqueNames([...RESERVED]);
+  private readonly preamble = new Preamble(this.variables);
   private readonly tables = new Map<string, NamedTable>();
   private usesGroupKey = false;
 
@@ -100,10 +103,12 @@ class DeclarationWriter {
   }
 
   write(): DeclarationFile {
-    const { tables, refusals } = this.described;
+    const { tables, viewCount, moneyScale } = this.described;
+    const views = `${viewCount === 1 ? '1 SQL view' : `${viewCount} SQL views`}, since PostgreSQL logs no changes of a view`;
+    const refusals = [...this.described.refusals, ...(viewCount === 0 ? [] : [views])];
     const left = refusals.map((refusal) => `not declared: ${refusal}`);
     const blocks = tables.map(({ origin }) => this.blockOf(this.tables.get(origin)!).join('\n'));
-    const definitions = this.preamble.definitions(tables[0]?.lowered ?? '');
+    const definitions = this.preamble.definitions({ lowered: tables[0]?.lowered ?? '', moneyScale });
     const imports = [
       `import { ${this.usesGroupKey ? 'groupKey, ' : ''}topic${this.preamble.uses('pgDecimal') ? ', type DecimalText' : ''} } from 'tideline/views';`,
       `import { z } from 'zod';`,
@@ -145,19 +150,28 @@ class DeclarationWriter {
     return [
       ...(comment === null ? [] : [commentOf(literalOf(comment))]),
       commentOf(`The key is ${keys.map(propertyOf).join('/')}.`),
+      ...keys.flatMap((key) => keyAdviceOf(columnOf(table, key), this.preamble) ?? []).map(commentOf),
       `export const ${table.variable} = topic(${literalOf(table.topic)}, {`,
       '  value: z.object({',
       ...columns.flatMap((column) => this.fieldOf(table, column)).map((line) => `    ${line}`),
       '  }),',
       `  postgres: { ${options.filter(Boolean).join(', ')} },`,
+      `  onError: 'halt',`,
       '});',
     ];
   }
 
   private fieldOf(table: NamedTable, column: DescribedColumn): string[] {
     const { name, declared, comment } = column;
-    const field = `${propertyOf(table.fields.get(name)!)}: ${schemaOf(column, table.keys.includes(name), this.preamble)},`;
-    const above = comment === null ? [] : [commentOf(literalOf(comment))];
+    const isKey = table.keys.includes(name);
+    const field = `${propertyOf(table.fields.get(name)!)}: ${schemaOf(column, isKey, this.preamble)},`;
+    const caveat = comparisonCaveatOf(column);
+    const above = [
+      ...(comment === null ? [] : [commentOf(literalOf(comment))]),
+      ...(caveat === null || (caveat.isMended && !keepsText(column, isKey))
+        ? []
+        : [commentOf(`This column ${caveat.text}.`)]),
+    ];
     const omission = this.omissionOf(table, column);
     if (omission === null) return [...above, PLAIN_TYPE.test(declared) ? field : `${field} ${commentOf(declared)}`];
     this.notes.push(`column ${name} of table ${table.origin} is only a comment: it ${omission}`);

@@ -1,26 +1,25 @@
 /** Reads what `tideline declare` needs of the catalog. It reads no row of a table, and changes nothing. */
 import { TidelineError, type FollowedTopic } from '#kernel';
+import type { ComparedColumn } from '../comparison-caveats.js';
 import { PostgresConnection, labelOf, tableNameOf } from '../connection.js';
 import { textOfProblems } from '../database-problem.js';
 import { declaredTypesOf, scalarOf } from '../field-checks.js';
 import { tableShapesOf, type TableShape } from '../table-shapes.js';
 
-export interface DescribedColumn {
+export interface DescribedColumn extends ComparedColumn {
   readonly name: string;
   /** The type as it is declared in SQL. */
   readonly declared: string;
-  /** The catalog's name of the type without its domains and arrays, such as `int4`, `bpchar` or `citext`. */
-  readonly type: string;
-  /** The numbers in parentheses behind that type, such as the precision and the scale of a `numeric`. */
-  readonly sizes: readonly number[];
   readonly isArray: boolean;
   /** The labels of an enum in their order; empty for other types. */
   readonly labels: readonly string[];
   readonly isNullable: boolean;
-  /** Whether the type has other types within it, or the collation takes different texts as equal. */
-  readonly isLoose: boolean;
+  /** Whether the type has other types within it. */
+  readonly isComposed: boolean;
   /** Whether a foreign key of any table refers to it. */
   readonly isReferenced: boolean;
+  /** Whether it is in a foreign key. */
+  readonly isReferring: boolean;
   /** The names of the columns whose values it repeats by foreign keys, directly or through further tables. */
   readonly repeats: readonly string[];
   /** Why no topic can have it, or null. */
@@ -51,6 +50,10 @@ export interface DescribedTables {
   readonly tables: readonly DescribedTable[];
   /** One text for each table that cannot be followed, with its name and the reason. */
   readonly refusals: readonly string[];
+  /** The number of SQL views that were passed over. They have no refusal each, unless they were named. */
+  readonly viewCount: number;
+  /** See `DatabaseLocale`. */
+  readonly moneyScale: number;
 }
 
 export interface TableChoice {
@@ -65,7 +68,7 @@ const READING = { name: 'tideline-declare', settings: { default_transaction_read
 
 /** A partition is followed through its table. The tables of extensions and the positions of outlets are not the application's. */
 const USER_TABLES = `
-  select nspname as schema, relname as name from pg_class c join pg_namespace s on s.oid = relnamespace
+  select nspname as schema, relname as name, relkind as kind from pg_class c join pg_namespace s on s.oid = relnamespace
   where relkind in ('r', 'p', 'v', 'm', 'f') and not relispartition and nspname !~ '^(pg_|information_schema$)'
     and (nspname, relname) <> ('tideline', 'positions')
     and not exists (select from pg_depend where (classid, objid, deptype) = ('pg_class'::regclass, c.oid, 'e'))
@@ -83,9 +86,8 @@ const REFERENCES = `
 
 /** From version 18 on, a column can be `NOT NULL` for new rows alone. */
 const COLUMNS = `
-  select json_build_object('type', typname, 'comment', col_description($1, attnum),
+  select json_build_object('comment', col_description($1, attnum),
     'labels', array(select enumlabel from pg_enum where enumtypid = t.oid order by enumsortorder),
-    'hasLooseCollation', exists (select from pg_collation where oid = attcollation and not collisdeterministic),
     'hasOldNulls', exists (select from pg_constraint where conrelid = $1 and contype = 'n' and conkey = array[attnum] and not convalidated)
   ) described
   from unnest($2::int2[], $3::oid[]) with ordinality given(number, scalar, n)
@@ -98,8 +100,7 @@ interface ReferenceRow extends Pick<DescribedReference, 'pairs'> {
   readonly name: string;
 }
 
-interface ColumnRow extends Pick<DescribedColumn, 'type' | 'comment' | 'labels'> {
-  readonly hasLooseCollation: boolean;
+interface ColumnRow extends Pick<DescribedColumn, 'comment' | 'labels'> {
   readonly hasOldNulls: boolean;
 }
 
@@ -144,17 +145,20 @@ const describe = async (
     lowered,
     comment,
     columns: columns.map((column, i) => {
-      const { declared, scalar, isNotNull } = types.get(column.number)!;
-      const { hasLooseCollation, hasOldNulls, ...row } = rows[i];
+      const { declared, type, sizes, isNotNull, hasLooseCollation } = types.get(column.number)!;
+      const { hasOldNulls, ...row } = rows[i];
       return {
         ...row,
         name: column.name,
         declared,
-        sizes: /\(([-\d,]+)\)$/.exec(scalar)?.[1].split(',').map(Number) ?? [],
+        type,
+        sizes,
         isArray: column.base.element !== null,
         isNullable: (column.isNullable || hasOldNulls) && !isNotNull,
-        isLoose: hasLooseCollation || column.structure !== '',
+        isComposed: column.structure !== '',
+        hasLooseCollation,
         isReferenced: referenced.includes(column.name),
+        isReferring: own.some(({ pairs }) => pairs.some(([name]) => name === column.name)),
         repeats: repeatsOf(references, oid, column.name),
         obstacle: column.isStreamed ? (column.isReadable ? null : 'unreadable') : 'generated',
       };
@@ -168,7 +172,9 @@ const readTables = async (
 ): Promise<DescribedTables> => {
   // All queries see the same catalog, even beside a migration.
   await connection.rows('begin isolation level repeatable read');
-  const chosen = names.length > 0 ? names.map(tableNameOf) : await connection.rows<TableName>(USER_TABLES);
+  const found = names.length > 0 ? [] : await connection.rows<TableName & { kind: string }>(USER_TABLES);
+  const isView = ({ kind }: { kind: string }): boolean => kind === 'v' || kind === 'm';
+  const chosen = names.length > 0 ? names.map(tableNameOf) : found.filter((each) => !isView(each));
   const refusals = chosen
     .filter(({ schema }) => schema.includes('.'))
     .map((table) => `table ${originOf(table)} is in a schema with a dot in its name, which postgres.table cannot name`);
@@ -184,7 +190,8 @@ const readTables = async (
     if (problems.length > 0) refusals.push(textOfProblems(problems));
     else tables.push(await describe(connection, shape, references));
   }
-  return { tables, refusals };
+  const [{ scale }] = await connection.rows('select scale(1::money::numeric)');
+  return { tables, refusals, viewCount: found.filter(isView).length, moneyScale: Number(scale) };
 };
 
 /** Returns the tables in the order of their names. @throws (rejects) TidelineError `bad-option` for the URL, or `not-ready` */

@@ -1,10 +1,13 @@
-/** Chooses the schema of zod that takes all values of a column, in the form that column-json.ts gives them. */
-import { NUMBER_DIGITS_MAX } from '../column-json.js';
+/**
+ * Chooses the schema of zod for a column, whose values arrive in the form that column-json.ts gives them. Its output has the type with which
+ * ordinary TypeScript gives SQL's answer, and it refuses a value that this type cannot hold. A column of a key or a foreign key keeps the
+ * form of the key instead, so that a join finds its row.
+ */
+import { AMOUNT_PLACES_MAX, NUMBER_DIGITS_MAX } from '../column-json.js';
 import type { DescribedColumn } from './described-tables.js';
-import type { Preamble } from './preamble.js';
-import { literalOf } from './source-text.js';
+import type { DefinedName, Preamble } from './preamble.js';
 
-/** The form of a value, or of an array's elements. A `float` is a number that can be NaN or infinite. */
+/** The form in which a value of a key arrives, or an array's elements. A `float` is a number that can be NaN or infinite. */
 export type FieldKind = 'boolean' | 'integer' | 'float' | 'json' | 'text';
 
 const KINDS = new Map<string, FieldKind>([
@@ -31,12 +34,42 @@ export const kindOf = ({ type, sizes, labels }: DescribedColumn): FieldKind => {
 export const hasFreeScale = ({ type, sizes, isArray }: DescribedColumn): boolean =>
   type === 'numeric' && sizes.length === 0 && !isArray;
 
+const NATURAL_SCHEMAS = new Map<string, DefinedName>([
+  ['int8', 'pgBigint'],
+  ['numeric', 'pgNumber'],
+  ['money', 'pgMoney'],
+  ['date', 'pgDate'],
+  ['timestamp', 'pgDate'],
+  ['timestamptz', 'pgDate'],
+  ['bpchar', 'pgChar'],
+]);
+
+const KEY_SCHEMAS = new Map<string, DefinedName>([
+  ['int8', 'pgDecimal'],
+  ['numeric', 'pgDecimal'],
+  ['date', 'pgDayText'],
+  ['timestamp', 'pgTimeText'],
+  ['timestamptz', 'pgTimeText'],
+]);
+
+/** Whether the column is in the key, or at either end of a foreign key. */
+export const keepsText = (column: DescribedColumn, isKey: boolean): boolean =>
+  isKey || column.isReferenced || column.isReferring;
+
+const definedSchemaOf = (column: DescribedColumn, isKey: boolean): DefinedName | undefined => {
+  const { type, sizes } = column;
+  if (isKey && column.isReferenced && hasFreeScale(column)) return 'pgNumericKey';
+  if (keepsText(column, isKey)) return KEY_SCHEMAS.get(type);
+  // The intake would take so long a fraction for an approximation, and round it.
+  return type === 'numeric' && (sizes[1] ?? 0) > AMOUNT_PLACES_MAX ? 'pgAmount' : NATURAL_SCHEMAS.get(type);
+};
+
 const scalarSchemaOf = (column: DescribedColumn, isKey: boolean, preamble: Preamble): string => {
-  if (column.labels.length > 0) return `z.enum([${column.labels.map(literalOf).join(', ')}])`;
-  if (isKey && column.isReferenced && hasFreeScale(column)) return preamble.use('pgNumericKey');
+  if (column.labels.length > 0) return `${preamble.use('pgEnum')}(${preamble.labelsOf(column.type, column.labels)})`;
   const kind = kindOf(column);
   if (kind === 'float') return preamble.use('pgNumber');
-  if (kind === 'text' && /^(int8|numeric)$/.test(column.type)) return preamble.use('pgDecimal');
+  const defined = definedSchemaOf(column, isKey);
+  if (defined !== undefined) return preamble.use(defined);
   return { boolean: 'z.boolean()', integer: 'z.int()', json: 'z.unknown()', text: 'z.string()' }[kind];
 };
 

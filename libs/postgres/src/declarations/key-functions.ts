@@ -24,7 +24,8 @@ export const isJoinable = (column: DescribedColumn): boolean => !column.isArray 
 
 /** Whether the function finds every row that PostgreSQL takes as equal. That depends on the session's zone if only one side has a zone. */
 export const isCertain = ({ own, other }: KeyPart): boolean =>
-  !other.isLoose &&
+  !other.isComposed &&
+  !other.hasLooseCollation &&
   other.type !== 'interval' &&
   !(other.type === 'bpchar' && other.sizes.length === 0) &&
   (own.type === other.type || FAMILIES.some((family) => family.test(own.type) && family.test(other.type)));
@@ -87,4 +88,23 @@ export const keyFunctionOf = (parts: readonly KeyPart[], preamble: Preamble): re
   // A foreign key with a null refers to no row, whereas `groupKey` would take the null for the text 'null'.
   const nulls = fields.filter(([, own]) => own.isNullable).map(([field]) => `${accessOf('row', field)} === null`);
   return [head, nulls.length === 0 ? key : `${nulls.join(' || ')} ? null : ${key}`];
+};
+
+/** Returns the expression that makes a part of a key from an ordinary field of its type, or null if that field has the key's form. */
+const conversionOf = (key: DescribedColumn, preamble: Preamble): string | null => {
+  const { type, sizes } = key;
+  if (type === 'date') return 'pgDayOf(date)';
+  if (type === 'timestamp' || type === 'timestamptz') return 'pgTimeOf(date)';
+  if (type === 'bpchar' && sizes.length > 0) return `${preamble.use('pgPadded')}(text, ${sizes[0]})`;
+  if (type !== 'numeric' || kindOf(key) === 'float') return null;
+  if (sizes.length > 0) return `${preamble.use('pgScaled')}(String(number), ${sizes[1]})`;
+  return key.isReferenced ? null : 'its text with the zeros that it was written with';
+};
+
+/** A column that no foreign key ties to this key gets no function. Returns the comment that tells how to join by it, or null. */
+export const keyAdviceOf = (key: DescribedColumn, preamble: Preamble): string | null => {
+  const conversion = key.isArray || key.labels.length > 0 ? null : conversionOf(key, preamble);
+  return (
+    conversion && `To join or compare ${propertyOf(key.name)} with a column that is no foreign key, give ${conversion}.`
+  );
 };
