@@ -1,7 +1,7 @@
 import { viewOffsetOf, type LogTopic } from '#command-log';
 import { LEVEL_OF, NO_OFFSET, TidelineError, murmur2, partitionOf, type NodeId, type Offset } from '#kernel';
 import type { Entry } from '#maps';
-import { TopicDifferences, bytesOfKey, type IndexedTable, type ReadPoint, type Work } from '#views';
+import { TopicDifferences, bytesOfKey, topicOfSource, type IndexedTable, type ReadPoint, type Work } from '#views';
 import { NO_BOOKMARK, type Bookmark, type PartitionPlace, type RecordInput } from '#wire';
 import { Subscription, concatMap } from 'rxjs';
 import type { BookmarkedWriter } from '../partition/sending/bookmarked-writer.js';
@@ -272,6 +272,9 @@ class PartitionPublisher implements Sender {
     const { writer, place, host } = this;
     const isTakeover = this.continuesFrom === null || this.continuesFrom !== writer.bookmark;
     if (isTakeover) await this.takeOver();
+    const { dataflow } = this.view;
+    // Log time passes while a source is behind. An invoice that was paid during an outage must not be published as overdue after it.
+    if (dataflow.followsClock) await host.upstream.drain(dataflow.plan.sources.map(topicOfSource), WAIT_MS);
     const { records, rank, drains, changes } = await this.batchAt(isTakeover);
     if (records.length === 0 && drains.length === 0) return true;
     const last = rankOfBookmark(writer.bookmark!.sequence === NO_BOOKMARK.sequence ? this.inherited : writer.bookmark!);
@@ -317,7 +320,7 @@ class PartitionPublisher implements Sender {
   /** Makes the next batch. It has the oldest differences, so a reader waits for as many records as there are differences now. */
   private batchAt(isTakeover: boolean): Promise<Batch> {
     const { view, differences } = this;
-    const at = isTakeover ? LATEST : AS_IT_IS;
+    const at = isTakeover || view.dataflow.followsClock ? LATEST : AS_IT_IS;
     return new Promise((resolve, reject) => {
       if (!this.isPending) return resolve(NO_BATCH);
       view.whenReadable(at, WAIT_MS, (error) => {

@@ -48,7 +48,7 @@ export interface Failure {
 /**
  * The gravest first. `stray`: an error came after the call. `stopped`: the check of a write was stopped. `lost` and `changed`: JSON does not
  * keep a value. `impure` and `impure-index`: a step or an index has given one row two results.
- * `clock`: a row without a time asked for one.
+ * `clock`: a function has read the clock for a row that has no time, or only that of its arrival from PostgreSQL.
  */
 export const MISTAKE_KINDS = ['stray', 'stopped', 'lost', 'changed', 'impure-index', 'clock', 'impure'] as const;
 export type MistakeKind = (typeof MISTAKE_KINDS)[number];

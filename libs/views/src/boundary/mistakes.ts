@@ -8,7 +8,8 @@ const ADVICE: Readonly<Record<MistakeKind, string>> = {
   lost: 'Such an event is skipped once all nodes run 0.5.0 or later. Return plain JSON, and raise the version',
   'impure-index':
     'The index now remembers its items, which takes more memory, and hosts may differ. Let it read only the state and the key',
-  clock: 'Take the time from a column, such as a max',
+  clock:
+    'To compare with the present, use during: .during((row) => ({ until: row.at.getTime() + 30 * DAY })) keeps the last 30 days, and .during((row) => ({ from: row.due })) the overdue rows. Take any other time from a column',
   impure:
     'The view was built again, and now keeps each result on the heap. Its rows may mix old and new values, and hosts may differ. Read nothing that changes, such as a counter or a variable',
   stray: 'Nobody has awaited or caught that. Do such work in a consumer',

@@ -11,12 +11,16 @@ import { createHash } from 'node:crypto';
 import { running } from './running-call.js';
 
 const NO_TIME = 'a function reads the clock behind an aggregate, where a row has no time, so hosts differ';
+const ARRIVAL_TIME =
+  'a function reads the clock for a row from PostgreSQL, and gets the time at which that row arrived, so its result never follows the present';
 
 /** Returns the time of the running call, or null if the real clock applies. */
 const recordTime = (): number | null => {
   const { call } = running;
   if (call === null || running.hasRecordClock !== true) return null;
   if (call.subject.logTime === null) call.boundary.report('clock', NO_TIME);
+  // An index function is called within the call that stores its row.
+  else if ((call.outer ?? call).subject.isFollowed === true) call.boundary.report('clock', ARRIVAL_TIME);
   return call.subject.logTime;
 };
 

@@ -9,6 +9,8 @@ export interface Subject {
   readonly offset?: number;
   /** Tells apart the calls for one row: the number of the step, or the index. */
   readonly step?: number;
+  /** Whether the row comes from PostgreSQL. Its time is then only that of its arrival, which for most rows was the table's first copy. */
+  readonly isFollowed?: boolean;
 }
 
 export interface Call {

@@ -3,6 +3,7 @@ import { LargeMap, SortedBytes, Unstorable, readList, readValue, sortableNumber,
 import type { FrozenState, Loading } from '#maps';
 import type { ParkedEvent } from '#wire';
 import { Overrun, textOfFailure, type Boundary, type Mistake, type MistakeKind } from '../boundary/boundary.js';
+import type { Subject } from '../boundary/running-call.js';
 import { bytesOfKey } from '../projection/key-text.js';
 import type { RowTime, TimedRow, Work } from './operator.js';
 import { hashOfEntry, textBytes } from './rows.js';
@@ -28,6 +29,14 @@ interface DeadRow {
   /** Whether the row's call was stopped. A faster host may have the row. */
   readonly isOverrun: boolean;
   readonly halts: boolean;
+}
+
+interface FailingStep {
+  /** The name of the call, as a letter shows it. */
+  readonly step: string;
+  readonly halts: boolean;
+  /** Whether a table in PostgreSQL has a part in the step's rows. */
+  readonly isFollowed: boolean;
 }
 
 const bytesOf = ({ key, value, error }: DeadRow): number =>
@@ -93,8 +102,8 @@ export class DeadRows {
   }
 
   /** Returns the part of the list that one step of a chain keeps up to date. */
-  ofStep(step: string, halts: boolean): StepFailures {
-    this.steps.push(new StepFailures(this, { number: this.steps.length, step, halts }));
+  ofStep(step: FailingStep): StepFailures {
+    this.steps.push(new StepFailures(this, { number: this.steps.length, ...step }));
     return this.steps.at(-1)!;
   }
 
@@ -188,7 +197,7 @@ export class StepFailures {
 
   constructor(
     private readonly list: DeadRows,
-    private readonly of: { readonly number: number; readonly step: string; readonly halts: boolean },
+    private readonly of: FailingStep & { readonly number: number },
   ) {}
 
   /** Calls the user's functions for a key's new row, inside the boundary. Returns undefined if there is no row, or if it fails and is listed. */
@@ -201,7 +210,7 @@ export class StepFailures {
     this.clear(key);
     if (row === undefined) return undefined;
     try {
-      return this.list.boundary.run({ key, logTime: time, step: this.of.number }, () => work(row, key));
+      return this.list.boundary.run(this.subjectOf(key, time), () => work(row, key));
     } catch (thrown) {
       this.add(key, thrown, { row });
       return undefined;
@@ -216,11 +225,15 @@ export class StepFailures {
   ): Result | undefined {
     if (this.has(key)) return undefined;
     try {
-      return this.list.boundary.run({ key, logTime: time, step: this.of.number }, () => work(row, key));
+      return this.list.boundary.run(this.subjectOf(key, time), () => work(row, key));
     } catch (thrown) {
       // A call that is stopped only now says nothing about the function's results.
       throw thrown instanceof Overrun ? new Drift() : this.driftOf(key);
     }
+  }
+
+  private subjectOf(key: string, logTime: RowTime): Subject {
+    return { key, logTime, step: this.of.number, isFollowed: this.of.isFollowed };
   }
 
   /** Notes the mistake in the view's boundary. */

@@ -7,7 +7,15 @@ import { TopicWriters } from '../streams/topic-writers.js';
 import type { DeclaredTopic } from '../topics/topic.js';
 import { resultDefinitionOf, wrongView } from './chain-checks.js';
 import { PartialAggregates } from './partials.js';
-import { eventsOf, inputsOf, rowStepsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
+import {
+  eventsOf,
+  inputsOf,
+  rowStepsOf,
+  type AggregateStep,
+  type ChainStep,
+  type ViewStep,
+  type TableStep,
+} from './steps.js';
 import { isDerivedView, type AnyDerivedView } from './table.js';
 
 /** A view as an application registers it: a class marked with `@View`, a derived view, or a stream. */
@@ -138,6 +146,15 @@ export class DerivedPlan {
   /** Whether a row that fails in this view of the chain halts the plan's view. */
   halts(view: ViewStep): boolean {
     return this.views.onErrorOf(view) === 'halt';
+  }
+
+  /** Whether a topic that follows a table in PostgreSQL has a part in the step's rows. */
+  followsPostgres(last: ChainStep): boolean {
+    const steps = new Set([this.resolved(last)]);
+    for (const step of steps) for (const input of inputsOf(step)) steps.add(this.resolved(input));
+    return [...steps].some(
+      (step) => step.kind === 'table' && this.views.declaredOf(step)?.postgres?.table !== undefined,
+    );
   }
 
   /** Returns the derived view that a table's name stands for, and any other step as it is. */
@@ -291,6 +308,11 @@ export class PlannedViews {
       if (this.isHalting(topic, declared)) return 'halt';
     }
     return 'dead-letter';
+  }
+
+  /** Returns the declaration of the topic that a table reads, also if the chain names that topic by a text. */
+  declaredOf({ view, declared }: TableStep): DeclaredTopic | undefined {
+    return declared ?? this.topics.get(view);
   }
 
   private isHalting(topic: string, declared: DeclaredTopic | undefined): boolean {

@@ -192,7 +192,7 @@ describe('an index that reads the clock and random numbers', () => {
 
   test("goes by a derived row's own time, which its entry does not have", () => {
     const definition = definitionOf(viewOf({ indexes: { by: ({ n }) => (n > 0 ? Date.now() : 'none') } }));
-    const failures = new DeadRows([], definition.boundary).ofStep('view', false);
+    const failures = new DeadRows([], definition.boundary).ofStep({ step: 'view', halts: false, isFollowed: false });
     const rows = new DerivedMap(definition, { partitions: 1, owned: [0] }, failures, { encode: encodeRow });
     const keysBy = (value: string) => keysOf(rows.partitions.get(0)!, { kind: 'lookup', index: 'by', value });
     rows.writingAt = { offset: asOffset(1), logTime: asLogTime(900) };

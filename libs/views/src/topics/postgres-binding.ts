@@ -30,7 +30,7 @@ import { isOrdinaryFunction } from './upgrade.js';
  *
  * - A row that does not fit the schema, or for which the filter throws, is left out and reported.
  * - The filter must depend only on the row and on constants. If it reads the clock or `Math.random`, returns a promise or does not return,
- *   the topic stops. "The last 30 days" cannot work, because PostgreSQL sends no change when a row grows old.
+ *   the topic stops. "The last 30 days" cannot work, because PostgreSQL sends no change when a row grows old. Use `during` in a view for that.
  * - The filter counts as changed when its text changes, a constant or function that it uses, or a conversion in the schema. If the node
  *   cannot read such a value, as with an object that has private fields, it copies the table after every restart.
  *

@@ -15,7 +15,7 @@ const FAULTS = {
   clock: {
     message: 'postgres.where reads the clock',
     remedy:
-      'PostgreSQL sends no change when a row grows old, so such a row would never be deleted. Compare with a fixed date, or with a column that a job sets',
+      'PostgreSQL sends no change when a row grows old, so such a row would never be deleted. Compare with a fixed date here, and keep the last 30 days in a view, with .during((row) => ({ until: row.at.getTime() + 30 * DAY }))',
   },
   random: {
     message: 'postgres.where calls Math.random',
