@@ -206,6 +206,35 @@ test('a view keeps nothing of a row on the heap, and a count at most eight bytes
   }
 });
 
+test('during keeps no row of a table that it reads in place, and a build passes on only rows of about the present', () => {
+  const { put, open, pass } = shop();
+  pass(9999);
+  for (let n = 0; n < 10_000; n++) put('a', `key-${n}`, { n });
+  const calls = { bounds: 0, passed: 0 };
+  const recent = a.during(({ n }) => (calls.bounds++, { until: n + 5001 })).filter(() => ++calls.passed);
+  const { rows, dataflow } = open(totalOf(recent));
+  expect([rows(), calls]).toMatchObject([{ all: { rows: 5000 } }, { bounds: 10_000, passed: 5000 }]);
+  expect(dataflow.heapBytes / 5000).toBeLessThan(3);
+  const { bufferBytes } = dataflow;
+  pass(10);
+  expect([rows(), calls]).toMatchObject([{ all: { rows: 4990 } }, { bounds: 10_010, passed: 5010 }]);
+  pass(5000);
+  expect(rows()).toEqual({});
+  expect(bufferBytes - dataflow.bufferBytes).toBeGreaterThan(5000 * 'key-0000'.length);
+});
+
+test('during counts the rows of an aggregate that have yet to enter in the heap, until they have', () => {
+  const { put, open, pass } = shop();
+  for (let n = 0; n < 100; n++) put('a', `key-${n}`, { n });
+  const groups = a.groupBy(({ n }) => ({ n })).aggregate({});
+  const { rows, dataflow } = open(groups.map(({ n }) => ({ n, text: 'x'.repeat(1000) })).during(() => ({ from: 5 })));
+  rows();
+  const { heapBytes } = dataflow;
+  pass(5);
+  expect(Object.keys(rows())).toHaveLength(100);
+  expect(heapBytes - dataflow.heapBytes).toBeGreaterThan(100 * 1000);
+});
+
 let isChanged = false;
 const orThrow = (row: Row): Row => (isChanged ? JSON.parse('') : row);
 const partnerOf = (on: (row: Row) => string | null, rights = b) => a.join(rights, on, (_, other) => other);
@@ -276,6 +305,7 @@ test.each<[string, Table<unknown>, string?, Row?]>([
     { n: 3 },
   ],
   ['a filter that keeps the row', totalOf(a.filter(() => isChanged))],
+  ['other bounds', a.during(() => ({ until: isChanged ? 5 : 500 }))],
   ['a function that throws', totalOf(a.map(orThrow))],
   ['fewer items', a.flatMap((row) => (isChanged ? [] : [row]))],
   ['another foreign key', partnerOf(() => (isChanged ? 'other' : 'k'))],

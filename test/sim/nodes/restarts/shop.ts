@@ -44,10 +44,24 @@ export const viewsOf = (release: number): string => `
   export const peers = priced.whereExists(table(customers), customer, (_, key) => key).union(priced.whereNotExists(table(customers), customer, (_, key) => key))
     .leftJoinMany(table(orders), cents, cents, (row, peer) => ({ customer: row.customer, cents: peer?.cents ?? null })).groupBy(({ customer }) => ({ customer }))
     .aggregate({ all: collect(cents), middle: median(cents), exact: sum((row) => row.cents / 100, { scale: 2 }), least: top(1, [asc(cents)]) }).view({ name: 'peers', version: 1 });
+  export const recent = priced.during((row) => ({ from: Date.now() + 50 * (row.cents % 7), until: Date.now() + 300 * row.cents }))
+    .groupBy(({ customer }) => ({ customer })).aggregate({ orders: count(), lastMs: max(() => Date.now()) })
+    .during(({ orders, lastMs }) => ({ from: lastMs + 400 * (orders % 3) })).view({ name: 'recent', version: 1 });
   export const padded = table(orders).aggregate({ notes: countDistinct(({ note }) => note.padEnd(7000)) }).view({ name: 'padded', version: 1 });
   export const balance = table(legs).aggregate({ sum: sum((leg) => leg) }).view({ name: '${BALANCE}', version: 1 });`;
 
-export const VIEW_NAMES = ['spending', 'joined', 'cities', 'cheap', 'tags', 'busy', 'peers', 'padded', BALANCE];
+export const VIEW_NAMES = [
+  'spending',
+  'joined',
+  'cities',
+  'cheap',
+  'tags',
+  'busy',
+  'peers',
+  'recent',
+  'padded',
+  BALANCE,
+];
 
 /** Writes orders, customers and transfers. The checks need no model of them, so a write may fail. */
 export class Shop {
