@@ -318,7 +318,7 @@ describe('a derived view', () => {
     );
     const node = await (await filled([keyed(shares.view({ name: 'total', version: 1 }))], 4)).stop();
     expect([node.said.at(-1), node.files]).toEqual([
-      'total is not stored: a join keeps a row with an instance of a class',
+      'total is not stored: a step keeps a row with an instance of a class',
       [],
     ]);
   });

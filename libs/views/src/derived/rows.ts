@@ -105,10 +105,10 @@ export const heapBytesOf = (value: unknown, depth = JSON_DEPTH_MAX): number => {
 /** Refuses a value that a cache file would give back as something else, such as an instance without its class. @throws Unstorable */
 export const assertStorable = (value: unknown): void => {
   if (typeof value === 'function' || typeof value === 'symbol')
-    throw new Unstorable(`a join keeps a row with a ${typeof value}`);
+    throw new Unstorable(`a step keeps a row with a ${typeof value}`);
   if (typeof value !== 'object' || value === null) return;
   const prototype: unknown = Object.getPrototypeOf(value);
-  if (!STORABLE_PROTOTYPES.includes(prototype)) throw new Unstorable('a join keeps a row with an instance of a class');
+  if (!STORABLE_PROTOTYPES.includes(prototype)) throw new Unstorable('a step keeps a row with an instance of a class');
   for (const part of Object.values(value)) assertStorable(part);
 };
 
