@@ -493,7 +493,9 @@ export class TidelineClient {
     if (!isDerivedView(view))
       return new TypedView(this, view as string, undefined, () => this.reads.uniqueOf(view as string).catch(atCaller));
     const dates = new RowDates(view.step);
-    return new ComputedView(this, view.step.options.name, (entry) => dates.read(entry.keyText(), () => entry.json()));
+    return new ComputedView(this, view.step.options.name, (entry) =>
+      dates.read(entry.keyText(), entry.value.toString(), () => entry.json()),
+    );
   }
 
   /** Lists the views with their position and size on one host. A projection also has its version and the progress of its next version. */

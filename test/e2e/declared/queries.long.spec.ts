@@ -3,7 +3,7 @@ import { ClientTCP } from '@nestjs/microservices';
 import { firstValueFrom } from 'rxjs';
 import { z } from 'zod';
 import { TidelineClient } from '#client';
-import { View, fold, table, topic, type DecimalText } from '#views';
+import { View, fold, max, table, top, topic, type DecimalText } from '#views';
 import { ask, call } from '../../sim/nodes/rest-calls.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
 
@@ -24,6 +24,11 @@ const tagged = table(articles)
 const sized = table(articles)
   .map(({ at, tags }) => ({ at, size: tags.length }))
   .view({ name: 'sized', version: 1, dates: ['at'], by: [['at']] });
+const shifts = topic('shifts', { value: z.object({ day: z.coerce.date(), at: z.coerce.date() }), by: [['at']] });
+const days = table(shifts)
+  .groupBy(({ day }) => ({ day }))
+  .aggregate({ at: max(({ at }) => at), last: top(1, ({ at }) => at) })
+  .view({ name: 'days', version: 1, by: [['at']], sorted: { at: ({ at }) => at.getTime() }, publishTo: 'day-changes' });
 const notes = topic('notes', { value: z.object({ n: z.int() }) });
 const holds = topic('holds', { value: z.object({ seat: z.int() }), compact: true, by: [['seat']] });
 const votes = topic('votes', { events: { cast: z.object({}) } });
@@ -43,8 +48,8 @@ const keysOf = ({ entries }: { entries: readonly { key: string }[] }) => entries
 beforeAll(async () => {
   // Some topics are not declared, so their queries have no index.
   node = await startTestNode({
-    views: [articles, cards, tagged, sized, holds, votes, scores],
-    topics: ['plain:2', 'notes'],
+    views: [articles, cards, tagged, sized, holds, votes, scores, shifts, days],
+    topics: ['plain:2', 'notes', 'day-changes'],
     onQueryWarning: () => undefined,
   });
   ({ client } = node);
@@ -115,6 +120,44 @@ test('derived views are queried by dates and give dates', async () => {
   expect((await client.view(tagged).first({ at }))!.value.at).toEqual(at);
   expect((await client.view(sized).first({ at }))!.value).toEqual({ at, size: 2 });
   expect((await client.view<{ at: string }>('sized').get('acme-2'))!.at).toBe(at.toJSON());
+});
+
+test("PostgreSQL's texts of days and times are found by dates, and a view gives dates that no option lists", async () => {
+  const [first, second, third] = [1, 2, 3].map((day) => new Date(Date.UTC(2026, 2, day)));
+  const view = client.view(days);
+  const watch = view.watch();
+  const live = client.live(async () => (await view.find({ where: { day: second } })).entries[0]?.value.at);
+  const following = (async () => {
+    for await (const at of live) if (at !== undefined) return at;
+    return null;
+  })();
+  for (const day of ['2026-03-03', '2026-03-01', '2026-03-02'])
+    await client.set('shifts', day, JSON.stringify({ day, at: `${day}T00:00:00.000000Z` }));
+  for (const handle of [client.topic(shifts), view] as unknown as (typeof view)[]) {
+    const timesOf = async (query: Parameters<typeof view.find<'at' | 'day'>>[0]) =>
+      (await handle.find(query)).entries.map(({ value }) => value.at);
+    for (const field of ['at', 'day'] as const) {
+      expect(await timesOf({ where: { [field]: second } })).toEqual([second]);
+      expect(await timesOf({ where: { [field]: { gte: first, lt: third } }, orderBy: field })).toEqual([first, second]);
+      const { cursor } = await handle.find({ orderBy: field, order: 'desc', to: third, limit: 1 });
+      expect(await timesOf({ orderBy: field, order: 'desc', to: third, cursor })).toEqual([first]);
+    }
+  }
+  const rowOf = (at: Date) => ({ day: at, at, last: [{ day: at, at }] });
+  expect(await view.get(second.toJSON())).toEqual(rowOf(second));
+  expect((await view.page({ sorted: 'at' })).entries.map(({ value }) => value)).toEqual(
+    [first, second, third].map(rowOf),
+  );
+  for await (const event of watch) {
+    if (event.type !== 'put') continue;
+    expect(event.entry.value).toEqual(rowOf(new Date(event.entry.key)));
+    break;
+  }
+  expect(await following).toEqual(second);
+  const json = JSON.stringify(rowOf(second));
+  expect(await call(rest, `/v1/views/days/entries/${second.toJSON()}`)).toEqual(JSON.parse(json));
+  await node.drained();
+  expect((await client.get('day-changes', second.toJSON()))!.value.toString()).toBe(json);
 });
 
 test('an entry that does not fit fails a page with its key, unless skipInvalid sets it apart', async () => {

@@ -1,4 +1,4 @@
-import { asOffset } from '#kernel';
+import { THIS_PROGRAM, asOffset } from '#kernel';
 import { firstTopicOf, topicOfSource, type PartitionPlace, type ProjectionDescription, type ViewStats } from '#views';
 import type { DerivedDigest, NodeProblem } from '#wire';
 import { startText } from '../host-events.js';
@@ -119,7 +119,8 @@ export const derivedDigestsOf = ({ name, newest }: DerivedVersions): DerivedDige
   const { dataflow, feeds, placement } = newest;
   if (dataflow.deadRows.hasOverrun) return [];
   const positions = feeds.map(({ target, input }) => [target.id, target.partition, input.sourceId, input.offset]);
-  const inputs = JSON.stringify([placement.plan.id, positions, dataflow.nextExpiries]);
+  // Another release may store the same rows in other bytes, or may have corrected a result. Its hosts are not compared with this one.
+  const inputs = JSON.stringify([THIS_PROGRAM.level, placement.plan.id, positions, dataflow.nextExpiries]);
   return [...dataflow.result.partitions].map(([partition, { map }]) => ({
     view: name,
     partition,

@@ -297,9 +297,8 @@ describe('in postgres.where', () => {
   });
 });
 
-const STORING: Name[] = [
-  'handler',
-  'migration',
+/** The results of these functions become rows of a derived view, whose readers get a date back. */
+const KEEPING_DATES: Name[] = [
   'map.apply',
   'flatMap.apply',
   'join.combine',
@@ -308,6 +307,12 @@ const STORING: Name[] = [
   'a collected value',
   "a table's schema",
   "an event's row in top",
+];
+
+const STORING: Name[] = [
+  'handler',
+  'migration',
+  ...KEEPING_DATES,
   "a stream's map",
   "a stream's flatMap",
   "a stream's fold",
@@ -337,8 +342,7 @@ describe.each(STORING)('what %s returns', (name) => {
     (value) => {
       const warned = warn();
       expect(returning(value).errors).toEqual([]);
-      // Readers get the dates of a table's schema back.
-      const isKept = name === "a table's schema" && value instanceof Date;
+      const isKept = KEEPING_DATES.includes(name) && value instanceof Date;
       const mistake = [expect.stringMatching(/field inner.0.value of the \w+ is a \w+, which JSON/)];
       expect(warned.mock.calls).toEqual(isKept ? [] : [mistake]);
     },

@@ -126,6 +126,8 @@ export const textOfFailure = (
 export class Boundary {
   /** Set while records are applied by the rule of 0.4.0, which stores a value although it loses data (step-rule.ts). */
   isLenient = false;
+  /** False while records are applied by the rule of 0.6.0, by which `top` and `collect` keep a date as a plain text (step-rule.ts). */
+  marksDates = true;
   /** Set where nobody sees the skipped events, as in the trial of a release. */
   reportsLosses = false;
   /** Set where a client applies events before it writes them. Reading such an event's offset ends the round, so only users' code does. */

@@ -3,8 +3,7 @@ import { textOfFailure, type Boundary, type Mistake, type MistakeKind } from './
 import { takeUnknownOptions } from './unknown-options.js';
 
 const ADVICE: Readonly<Record<MistakeKind, string>> = {
-  changed:
-    'Readers do not get the type that the code has. Return plain JSON, such as date.toISOString(). A derived view may instead list the field in its option dates',
+  changed: 'Readers do not get the type that the code has. Return plain JSON, such as date.toISOString()',
   lost: 'Such an event is skipped once all nodes run 0.5.0 or later. Return plain JSON, and raise the version',
   'impure-index':
     'The index now remembers its items, which takes more memory, and hosts may differ. Let it read only the state and the key',

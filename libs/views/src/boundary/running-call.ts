@@ -53,6 +53,8 @@ interface Running {
   hasRecordClock?: boolean;
   /** Whether `Date` has been replaced for the rest of the process. */
   keepsRecordDate?: boolean;
+  /** Set when `groupKey` makes the key of the group of null, so that a join can tell that key from the text 'null'. */
+  hasNamedNullGroup?: boolean;
   watcher?: CallWatcher;
 }
 

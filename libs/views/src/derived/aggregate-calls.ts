@@ -134,7 +134,7 @@ interface ExtremeAggregate {
     of: (row: Row, context: Context) => Value,
     options: NumericOrder,
   ): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context>;
-  <Row, Value extends number | PlainText | Absent, Context>(
+  <Row, Value extends number | PlainText | Date | Absent, Context>(
     of: (row: Row, context: Context) => Value,
   ): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context>;
 }
@@ -147,15 +147,15 @@ const extreme = (kind: 'min' | 'max'): ExtremeAggregate =>
       : { kind, of };
   } as ExtremeAggregate;
 
-/** The least number or text. Numbers come before texts. To compare decimal texts by their amounts, write `min(of, { numeric: true })`. */
+/** The least number, date or text. Where they are mixed, they sort in that order. To compare decimal texts by their amounts, write `min(of, { numeric: true })`. */
 export const min: ExtremeAggregate = extreme('min');
 
-/** The greatest number or text, in the order that `min` uses. It takes `{ numeric: true }` too. */
+/** The greatest number, date or text, in the order that `min` uses. It takes `{ numeric: true }` too. */
 export const max: ExtremeAggregate = extreme('max');
 
 /** The exact number of different values, without null and undefined. */
 export const countDistinct = <Row, Context>(
-  of: (row: Row, context: Context) => string | number | boolean | Absent,
+  of: (row: Row, context: Context) => string | number | boolean | Date | Absent,
 ): Aggregate<Row, number, Context> => ({ kind: 'countDistinct', of });
 
 /** A function of an order returns one of these values. Texts sort as JavaScript's `<` does, and null comes last. */
@@ -197,14 +197,17 @@ const wholeRow: RowFunction = (row) => row;
 
 /**
  * The first `limit` rows of an order, as SQL's `ORDER BY … LIMIT`. `limit` is at most 1,000; `collect` gives all rows. Rows that the order
- * does not tell apart are in the order of their JSON texts. The rows pass through JSON, so a `Date` in them becomes its text.
+ * does not tell apart are in the order of their JSON texts. The rows pass through JSON, but a `Date` in them stays one.
  *
- * - A function gives each row a number. The highest comes first, and a row with null is skipped: `top(3, ({ rentals }) => rentals)`.
+ * - A function gives each row a number or a date. The highest comes first, and a row with null is skipped: `top(3, ({ rentals }) => rentals)`.
  * - A list orders by its first field, then by its second, and so on: `top(3, [({ rentals }) => rentals, asc(({ title }) => title)])`.
  */
 export const top = <Row, Context>(
   limit: number,
-  by: ((row: Row, context: Context) => number | Absent) | Ordered<Row, Context> | readonly OrderBy<Row, Context>[],
+  by:
+    | ((row: Row, context: Context) => number | Date | Absent)
+    | Ordered<Row, Context>
+    | readonly OrderBy<Row, Context>[],
 ): Aggregate<Row, Row[], Context> => {
   const isScore = typeof by !== 'object' || by === null;
   const call: AggregateCall = isScore
@@ -220,7 +223,7 @@ export const top = <Row, Context>(
  * Without `order`, the values are ascending, and objects are ordered by their first field, then their second, and so on. With it, they
  * follow the order of their rows: `collect(({ name }) => name, [desc(({ year }) => year)])`.
  *
- * The values pass through JSON, so return a `Date` as its text. The array has at most 1 MiB of JSON.
+ * The values pass through JSON, but a `Date` stays one. The array has at most 1 MiB of JSON.
  * A group with a larger one is left out and listed, and returns when it fits again.
  */
 export const collect = <Row, Value, Context>(

@@ -1,5 +1,18 @@
 import { describe, expect, test } from '@jest/globals';
-import { asc, avg, collect, count, desc, max, median, min, percentile, sum, top } from './aggregate-calls.js';
+import {
+  asc,
+  avg,
+  collect,
+  count,
+  countDistinct,
+  desc,
+  max,
+  median,
+  min,
+  percentile,
+  sum,
+  top,
+} from './aggregate-calls.js';
 import { events, table } from './sources.js';
 import type { Aggregates, RowOf } from './table.js';
 import { testViews } from './test-views.js';
@@ -28,6 +41,37 @@ describe.each(Object.entries(PLACES))('over %s', (place, declare) => {
     const columns = { rows: count(), values: count(valueOf), mapped: [valueOf].map(count)[0] };
     expect(resultOf(columns, [null, false, undefined, 0, '', {}]).row).toMatchObject({ rows: 6, values: 4, mapped: 6 });
     expect(resultOf(columns, [null]).row).toMatchObject({ rows: 1, values: 0 });
+  });
+
+  test('min, max, countDistinct, top and collect take dates, and the functions behind them get dates', () => {
+    const dateOf = ({ value }: any) => (value === null ? null : new Date(value));
+    const columns = {
+      first: min(dateOf),
+      last: max(dateOf),
+      days: countDistinct(dateOf),
+      all: collect(dateOf),
+      newest: collect((row: any) => ({ at: dateOf(row), text: dateOf(row)?.toJSON() }), desc(dateOf)),
+      latest: top(1, (row: any) => row.at as Date | null),
+      earliest: top(1, [asc((row: any) => row.at)]),
+    };
+    const seen: any[] = [];
+    const rows: any = (place === 'a table' ? table('t') : events('t')).map((row: any) => ({ ...row, at: dateOf(row) }));
+    const results = place === 'a session' ? rows.sessions(1000, columns) : rows.aggregate(columns);
+    const noted = results.map((row: any) => seen.push(row));
+    const views = testViews([place === 'a session' ? noted.to('out', v1) : noted.view(v1)]);
+    for (const [i, value] of [5, null, -7, 1e14, 5].entries())
+      views.put('t', place === 'a session' ? 'k' : `k${i}`, { value });
+    views.advance(60_000);
+    const [early, middle, late] = [-7, 5, 1e14].map((ms) => new Date(ms));
+    expect(seen.at(-1)).toMatchObject({
+      first: early,
+      last: late,
+      days: 3,
+      all: [early, middle, middle, late, null],
+      newest: [...[late, middle, middle, early].map((at) => ({ at, text: at.toJSON() })), { at: null }],
+      latest: [{ at: late }],
+      earliest: [{ at: early }],
+    });
   });
 
   test('collect keeps null and repeated values, skips undefined, and sorts by the values or by an order', () => {

@@ -9,13 +9,15 @@ import {
   textOfSortedBytes,
 } from '#maps';
 import { settled } from '../boundary/json-changes.js';
+import { running } from '../boundary/running-call.js';
 import { shown } from '../boundary/shown-value.js';
 import { STATE_BYTES_MAX } from '../projection/definition.js';
+import { encodeWithDates, parseWithDates } from './date-marks.js';
 import { DecimalSum, ONE_SKIPPED, condenseDecimals, decimalInputOf } from './decimal-sum.js';
 import { SUMMAND_MAX, addExactly, roundedSum } from './exact-sum.js';
 import type { Work } from './operator.js';
 import { placeOfRow, placeOfValue } from './order-text.js';
-import { isLongWholeNumber, isScalar, textOfRow } from './rows.js';
+import { isLongWholeNumber, isScalar, isValidDate, textOfRow } from './rows.js';
 import type { AggregateCall, AggregateKind } from './steps.js';
 
 export const TOP_ROWS_MAX = 1000;
@@ -28,7 +30,7 @@ export interface Accumulator {
   add(input: Input): void;
   /** Takes back an input that was added. */
   remove(input: Input): void;
-  /** `rows` is the size of the group, at least 1. It includes the rows that gave no input. @throws RangeError if `mayOverflow` */
+  /** `rows` is the size of the group. It includes the rows that gave no input. @throws RangeError if `mayOverflow` */
   result(rows: number): unknown;
   /** Pushes its state for a cache file, as values that never change. */
   save(values: unknown[]): void;
@@ -197,7 +199,7 @@ class Distinct implements Accumulator {
 /** Ends the place of a value in an order, and begins its JSON text. No place has this character. */
 const PLACE_END = ' ';
 
-/** The values of `top` or `collect`. An input is the value's place, followed by its JSON text. */
+/** The values of `top` or `collect`. An input is the value's place, followed by its JSON text, in which dates are marked (date-marks.ts). */
 class Ranked extends Distinct {
   override result(): unknown {
     const { kind, limit = Infinity } = this.call;
@@ -212,7 +214,7 @@ class Ranked extends Distinct {
         throw new RangeError(
           `collect has more than ${STATE_BYTES_MAX} bytes of JSON. Collect smaller values, or group by a further field`,
         );
-      for (let left = count; left > 0 && values.length < limit; left--) values.push(JSON.parse(text));
+      for (let left = count; left > 0 && values.length < limit; left--) values.push(parseWithDates(text));
       return values.length < limit;
     });
     return values;
@@ -268,8 +270,18 @@ const finite = (value: unknown, call: string): number => {
 /** Precedes a text, so that it sorts after the hex digits of all numbers. */
 const TEXT_MARK = 't';
 
-const valueOfSortable = (input: string): number | string =>
-  input.startsWith(TEXT_MARK) ? input.slice(TEXT_MARK.length) : numberOfSortable(input);
+/** Precedes the sortable number of a date, which so sorts between numbers and texts. */
+const DATE_MARK = 'm';
+
+const inputOfExtreme = (value: unknown, call: string): string => {
+  if (typeof value === 'string') return TEXT_MARK + value;
+  return isValidDate(value) ? DATE_MARK + sortableNumber(value.getTime()) : sortableNumber(finite(value, call));
+};
+
+const valueOfSortable = (input: string): number | string | Date => {
+  if (input.startsWith(DATE_MARK)) return new Date(numberOfSortable(input.slice(DATE_MARK.length)));
+  return input.startsWith(TEXT_MARK) ? input.slice(TEXT_MARK.length) : numberOfSortable(input);
+};
 
 /** The sortable forms of ±2^53, between which whole numbers are never given as texts. */
 const [SAFE_MIN, SAFE_MAX] = [sortableNumber(-(2 ** 53)), sortableNumber(2 ** 53)];
@@ -279,7 +291,7 @@ const [SAFE_MIN, SAFE_MAX] = [sortableNumber(-(2 ** 53)), sortableNumber(2 ** 53
  * beyond 2^53 is placed by its double, and then by the distance of its digits from that. The input itself ends such a place.
  */
 const placeOf = (input: string): string => {
-  if (input > SAFE_MIN && input < SAFE_MAX) return input;
+  if ((input > SAFE_MIN && input < SAFE_MAX) || input.startsWith(DATE_MARK)) return input;
   const digits = String(valueOfSortable(input));
   const near = Number(digits);
   if (!isLongWholeNumber(digits) || Number.isSafeInteger(near) || !Number.isFinite(near)) return input;
@@ -287,7 +299,7 @@ const placeOf = (input: string): string => {
 };
 
 const inputAt = (place: string): string =>
-  place.startsWith(TEXT_MARK) || place.length === SORTABLE_NUMBER_CHARS
+  place.startsWith(TEXT_MARK) || place.startsWith(DATE_MARK) || place.length === SORTABLE_NUMBER_CHARS
     ? place
     : place.slice(2 * SORTABLE_NUMBER_CHARS);
 
@@ -318,7 +330,7 @@ const summand = (value: unknown, call: string): number => {
 };
 
 const extreme = (kind: 'min' | 'max'): Aggregator => ({
-  inputOf: (value) => (typeof value === 'string' ? TEXT_MARK + value : sortableNumber(finite(value, kind))),
+  inputOf: (value) => inputOfExtreme(value, kind),
   accumulator: (call, inputs) => new Extreme(call, inputs),
   condense: (inputs, input) => {
     const [place, best] = [placeOf(input as string), placeOf((inputs[0] ??= input) as string)];
@@ -328,9 +340,12 @@ const extreme = (kind: 'min' | 'max'): Aggregator => ({
 
 const ranked = (call: AggregateCall, inputs?: GroupInputs): Accumulator => new Ranked(call, inputs);
 
+const textOfRanked = (value: unknown): string =>
+  running.call?.boundary.marksDates === false ? textOfRow(value) : encodeWithDates(value).toString();
+
 const placedValue: Aggregator['inputOf'] = (value, row, context, { order }) => {
   // The text comes first, since a function of the order may change the row.
-  const text = value === null ? 'null' : textOfRow(value);
+  const text = value === null ? 'null' : textOfRanked(value);
   return (order === undefined ? placeOfValue(value) : placeOfRow(order, row, context)) + PLACE_END + text;
 };
 
@@ -340,6 +355,10 @@ const keepFirst: Aggregator['condense'] = (inputs, input, { limit = 0 }) => {
 };
 
 const append: Aggregator['condense'] = (inputs, input) => void inputs.push(input);
+
+/** Whether the aggregate keeps the user's values as JSON, as `top` and `collect` do. */
+export const keepsValues = ({ kind }: Pick<AggregateCall, 'kind'>): boolean =>
+  ['top', 'orderedTop', 'collect'].includes(kind);
 
 const nothing = (): void => undefined;
 const COUNT: Accumulator = { add: nothing, remove: nothing, result: (rows) => rows, save: nothing, restore: nothing };
@@ -375,15 +394,16 @@ export const AGGREGATORS: Readonly<Record<AggregateKind, Aggregator>> = {
   max: extreme('max'),
   countDistinct: {
     inputOf: (value) => {
-      if (!isScalar(value))
-        throw new TypeError(`countDistinct takes texts, numbers, booleans and null, not ${shown(value)}`);
+      if (!isScalar(value) && !isValidDate(value))
+        throw new TypeError(`countDistinct takes texts, numbers, booleans, dates and null, not ${shown(value)}`);
       return JSON.stringify(value);
     },
     accumulator: (call, inputs) => new Distinct(call, inputs),
     condense: null,
   },
   top: {
-    inputOf: (value, row) => sortableNumber(-finite(value, 'top')) + textOfRow(row),
+    inputOf: (value, row) =>
+      sortableNumber(-(isValidDate(value) ? value.getTime() : finite(value, 'top'))) + textOfRanked(row),
     accumulator: ranked,
     condense: keepFirst,
   },

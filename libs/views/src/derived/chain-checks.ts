@@ -1,10 +1,10 @@
 import { TOPIC_NAME_PATTERN, TidelineError, isReservedName } from '#kernel';
 import { shown } from '../boundary/shown-value.js';
-import { ProjectionDefinition, emptyView } from '../projection/definition.js';
+import type { ProjectionDefinition } from '../projection/definition.js';
 import { isFieldName } from '../queries/fields.js';
 import { AGGREGATORS, TOP_ROWS_MAX } from './aggregates.js';
 import { SCALE_MAX } from './decimal-sum.js';
-import { RowDates } from './row-dates.js';
+import { ResultDefinition } from './row-dates.js';
 import { eventsOf, functionsOf, inputsOf, rowStepsOf } from './steps.js';
 import type {
   AggregateCall,
@@ -29,24 +29,8 @@ export const wrongView = (name: string, problem: string): TidelineError =>
  * view's rows.
  * @throws TidelineError `bad-option`
  */
-export const resultDefinitionOf = (view: ViewStep, edition = ''): ProjectionDefinition => {
-  const { indexes = {}, sorted = {} } = view.options;
-  const dates = new RowDates(view);
-  const dated = dates.paths.length > 0 && { indexes: givenDates(indexes, dates), sorted: givenDates(sorted, dates) };
-  return new ProjectionDefinition(emptyView({ ...view.options, ...dated, topic: 'none' }), edition);
-};
-
-/** Returns index functions that get the rows with their dates. Anything that is no function is left for the definition to refuse. */
-const givenDates = <Result>(
-  functions: Readonly<Record<string, (row: unknown, key: string) => Result>>,
-  dates: RowDates,
-): typeof functions =>
-  Object.fromEntries(
-    Object.entries(functions).map(([name, index]) => [
-      name,
-      isOrdinaryFunction(index) ? (row: unknown, key: string): Result => index(dates.withDates(row), key) : index,
-    ]),
-  );
+export const resultDefinitionOf = (view: ViewStep, edition = ''): ProjectionDefinition =>
+  new ResultDefinition(view, edition);
 
 /** Checks what the compiler does not, since a view's file is loaded without type checking. @throws TidelineError `bad-option` */
 export const checkView = (view: ViewStep): void => {

@@ -3,9 +3,9 @@ import { LargeMap, MapView, SnapshotReader, type FrozenState, type Loading, type
 import { checkedKey, type IndexedValues, type ProjectionDefinition } from '../projection/definition.js';
 import { IndexedTable, projectionMapOptions, type Write } from '../projection/indexed-table.js';
 import { bytesOfKey } from '../projection/key-text.js';
+import { encodeWithDates, withoutDateMarks } from './date-marks.js';
 import type { StepFailures } from './dead-rows.js';
 import { Operator, type RowTime, type Sink, type Work } from './operator.js';
-import type { RowDates } from './row-dates.js';
 import { hashOfEntry } from './rows.js';
 
 const HELD_BYTES = 400;
@@ -46,7 +46,6 @@ export class DerivedMap extends Operator implements Sink {
     private readonly definition: ProjectionDefinition,
     private readonly ownership: Ownership,
     private readonly failures: StepFailures,
-    private readonly dates: Pick<RowDates, 'encode'>,
   ) {
     super();
     const open = (): IndexedTable => new IndexedTable(new MapView(projectionMapOptions(definition)), definition);
@@ -87,11 +86,11 @@ export class DerivedMap extends Operator implements Sink {
 
   private putOf(key: Buffer, row: unknown, time: RowTime): RowWrite {
     const { definition } = this;
-    const value = this.dates.encode(row);
+    const value = encodeWithDates(row);
     if (definition.indexNames.length === 0)
       return { effect: 'put', key: checkedKey(key), value, ttlMs: null, indexed: [] };
     const clock = new WatchedTime(time);
-    const indexed = definition.indexedBy(key, JSON.parse(value.toString()), clock);
+    const indexed = definition.indexedBy(key, definition.parse(value.toString()), clock);
     return { effect: 'put', key: checkedKey(key), value, ttlMs: null, indexed, hasReadTime: clock.isRead };
   }
 
@@ -104,7 +103,8 @@ export class DerivedMap extends Operator implements Sink {
 
   private store(partition: IndexedTable, write: Write): void {
     const { offset, logTime } = this.writingAt!;
-    const hash = write.effect === 'put' ? asOffset(hashOfEntry(write.key, write.value)) : offset;
+    // The hash is compared with those of the published records, which have no marks.
+    const hash = write.effect === 'put' ? asOffset(hashOfEntry(write.key, withoutDateMarks(write.value))) : offset;
     partition.write(write, { offset: hash, logTime });
   }
 

@@ -3,18 +3,21 @@ import { GroupInputs, type Accumulator, type Input } from './aggregates.js';
 import type { StepFailures } from './dead-rows.js';
 import { Expiries } from './expiries.js';
 import { Fingerprints, fingerprintOfContribution } from './fingerprints.js';
+import { aliasOf } from './foreign-keys.js';
 import {
+  NO_INPUTS,
   areSameFields,
   fieldsKeyOf,
   groupKeyOf,
   keysOfNamesakes,
+  shownFieldsOf,
   type Contribution,
   type Grouping,
+  type StoredFields,
 } from './grouping.js';
 import { KeptContributions, type Addend } from './kept-contributions.js';
 import { Operator, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
 import { textBytes } from './rows.js';
-import type { GroupFields } from './table.js';
 import { expiryOf, startText, windowsOf } from './windows.js';
 
 /** Estimates of the heap. */
@@ -38,7 +41,7 @@ interface Group {
 /** The contributions to a group that have the same fields. */
 interface Variant {
   readonly group: Group;
-  readonly fields: GroupFields;
+  readonly fields: StoredFields;
   readonly accumulators: readonly Accumulator[];
   members: number;
   rows: number;
@@ -53,6 +56,8 @@ export interface GroupByOptions {
   readonly partials: { readonly time: number } | null;
   /** Selects the groups that this host keeps; null: all. */
   readonly owns: ((key: string) => boolean) | null;
+  /** Whether the group `all` has a row even while it is empty, as in SQL. */
+  readonly keepsAll: boolean;
   /** The number of the view's partitions. */
   readonly partitions: number;
   /** Gets work that must be done before the next change enters the chain. */
@@ -74,6 +79,8 @@ export class GroupBy extends Operator implements Sink {
   private readonly kept: KeptContributions<Variant>;
   private readonly variantBytes: number;
   private groupBytes = 0;
+  /** A second output, for joins by key; null if none reads the groups. */
+  private aliased: Operator | null = null;
 
   constructor(
     input: Operator,
@@ -84,6 +91,17 @@ export class GroupBy extends Operator implements Sink {
     this.groupInputs = calls.map(() => new GroupInputs(options.merges));
     this.kept = new KeptContributions(calls.length);
     this.variantBytes = calls.length * ACCUMULATOR_BYTES;
+    const all = options.keepsAll ? this.variantOf({}, null, null) : null;
+    // The group begins with a member that stands for no row, and never leaves.
+    if (all !== null) this.countIn(all, { variants: all, rows: 0, inputs: calls.map(() => NO_INPUTS) }, 1);
+  }
+
+  /** Returns an operator that has the same rows, and also those under aliases (foreign-keys.ts). It is called at most once. */
+  withAliases(): Operator {
+    const aliased = new Operator([this]);
+    this.sinks.push({ put: (key, row, time) => aliased.emit(key, row, time) });
+    this.aliased = aliased;
+    return aliased;
   }
 
   override connect(): void {
@@ -184,7 +202,7 @@ export class GroupBy extends Operator implements Sink {
     return variants.length === 0 ? null : variants;
   }
 
-  private variantOf(fields: GroupFields, fieldsKey: string | null, start: number | null): Variant | null {
+  private variantOf(fields: StoredFields, fieldsKey: string | null, start: number | null): Variant | null {
     const key = groupKeyOf(fieldsKey, start);
     const group = this.groups.get(key) ?? (this.options.owns?.(key) === false ? null : this.newGroup(key, start));
     if (group === null) return null;
@@ -247,8 +265,9 @@ export class GroupBy extends Operator implements Sink {
   }
 
   override *restore(): Loading {
-    const variantOf = (fields: GroupFields, start: number | null): Variant =>
+    const variantOf = (fields: StoredFields, start: number | null): Variant =>
       this.variantOf(fields, fieldsKeyOf(fields), start)!;
+    for (const group of this.changed.splice(0)) group.isChanged = false;
     yield* this.prints.restore();
     yield* readList((next) => {
       const variant = variantOf(next(), next());
@@ -281,9 +300,18 @@ export class GroupBy extends Operator implements Sink {
     const shown = group.isExpired ? [] : group.variants;
     const count = Math.max(shown.length, group.emitted);
     group.emitted = shown.length;
+    if (this.aliased !== null) this.emitAlias(this.aliased, group);
     if (count <= 1) return this.emit(group.key, this.checkedRowOf(group.key, shown[0]), null);
     for (const [i, key] of keysOfNamesakes(group.key, count, this.options.partitions).entries())
       this.emit(key, this.checkedRowOf(key, shown[i]), null);
+  }
+
+  private emitAlias(aliased: Operator, { key, variants }: Group): void {
+    const text = key === groupKeyOf('', null) ? '' : key;
+    const alias = aliasOf(text);
+    if (alias === null) return;
+    const variant = variants.find(({ fields }) => Object.values(fields)[0] === text);
+    aliased.emit(alias, this.checkedRowOf(alias, variant), null);
   }
 
   /** A group with a result beyond its limit is listed, and has no row. */
@@ -294,7 +322,7 @@ export class GroupBy extends Operator implements Sink {
     try {
       return variant && this.rowOf(variant);
     } catch (thrown) {
-      overflows.add(key, thrown, { row: variant!.fields });
+      overflows.add(key, thrown, { row: shownFieldsOf(variant!.fields) });
       return undefined;
     }
   }
@@ -307,7 +335,7 @@ export class GroupBy extends Operator implements Sink {
 
   private rowOf({ group, fields, accumulators, rows }: Variant): unknown {
     const { names } = this.options.grouping;
-    const row: Record<string, unknown> = Object.assign({}, fields);
+    const row = shownFieldsOf(fields);
     if (group.start !== null) row['windowStart'] = startText(group.start);
     for (let i = 0; i < names.length; i++) row[names[i]] = accumulators[i].result(rows);
     return row;

@@ -1,17 +1,34 @@
 import { KEY_BYTES_MAX, partitionOf } from '#kernel';
 import { settled } from '../boundary/json-changes.js';
+import { running } from '../boundary/running-call.js';
 import { shown } from '../boundary/shown-value.js';
 import { bytesOfKey, textOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import { AGGREGATORS, type Aggregator, type Input } from './aggregates.js';
-import { isScalar } from './rows.js';
+import { isScalar, isValidDate } from './rows.js';
 import type { AggregateCall, AggregateStep, WindowOptions } from './steps.js';
 import type { GroupFields } from './table.js';
 import { paneOf, shapeOf, startText, type WindowShape } from './windows.js';
 
+/** The fields of a group as they are kept and stored. A date is `DATE_FIELD`, followed by its ISO text. */
+export type StoredFields = Readonly<Record<string, string | number | boolean | null>>;
+
+/** This is not valid Unicode, so no text of a group has it. */
+const DATE_FIELD = '\ud800D';
+
+export const isDateField = (field: unknown): field is string =>
+  typeof field === 'string' && field.startsWith(DATE_FIELD);
+
+/** Returns the fields as the group's row has them, in a new object. */
+export const shownFieldsOf = (fields: StoredFields): Record<string, unknown> => {
+  const row: Record<string, unknown> = Object.assign({}, fields);
+  for (const name in fields) if (isDateField(fields[name])) row[name] = new Date(fields[name].slice(DATE_FIELD.length));
+  return row;
+};
+
 /** The values that one row, or one partial aggregate, adds to its groups. */
 export interface Contribution {
-  readonly fields: GroupFields;
+  readonly fields: StoredFields;
   /** The result of `fieldsKeyOf`, where it is known already. */
   readonly fieldsKey?: string | null;
   /** The start of the pane; null without windows. */
@@ -28,7 +45,7 @@ export interface RowContribution extends Contribution {
 }
 
 export const NO_INPUTS: readonly never[] = [];
-const NO_FIELDS: GroupFields = {};
+const NO_FIELDS: StoredFields = {};
 /** The rest of a key is left for the start of a window. */
 const FIELDS_BYTES_MAX = KEY_BYTES_MAX - 32;
 const LONE_SURROGATE = /\p{Surrogate}/u;
@@ -49,13 +66,13 @@ export const unescapedField = (text: string): string =>
  * Returns the fields' texts joined with `/`, or null if there are no fields. Of several fields, `/` and `%` are written as in a URL, so
  * that different groups have different keys.
  */
-export const fieldsKeyOf = (fields: GroupFields): string | null => {
+export const fieldsKeyOf = (fields: StoredFields): string | null => {
   const names = Object.keys(fields);
   if (names.length === 0) return null;
   const first = fields[names[0]];
   if (names.length === 1 && typeof first === 'number') return `${first}`;
   const key = names.length === 1 ? String(first) : names.map((name) => escapedField(String(fields[name]))).join('/');
-  return LONE_SURROGATE.test(key) ? textOfKey(bytesOfKey(key)) : key;
+  return LONE_SURROGATE.test(key) ? textOfKey(bytesOfKey(key.replaceAll(DATE_FIELD, ''))) : key;
 };
 
 /** Returns the key of a group, from the result of `fieldsKeyOf` and the start of its window. */
@@ -65,8 +82,12 @@ export const groupKeyOf = (fieldsKey: string | null, start: number | null): stri
 };
 
 /** Returns the key of the group with these fields, in the order of `groupBy`, and with this `windowStart` if it has a window. */
-export const groupKey = (fields: GroupFields, windowStart?: string | number): string =>
-  groupKeyOf(fieldsKeyOf(checkedScalars(fields)), windowStart === undefined ? null : new Date(windowStart).getTime());
+export const groupKey = (fields: GroupFields, windowStart?: string | number | Date): string => {
+  const start = windowStart === undefined ? null : new Date(windowStart).getTime();
+  const key = groupKeyOf(fieldsKeyOf(checkedScalars(fields)), start);
+  if (key === 'null' && Object.values(fields)[0] === null) running.hasNamedNullGroup = true;
+  return key;
+};
 
 /**
  * Different fields can make one key, as 1 and '1' do. Returns the keys of `count` such groups: the key itself, and then the key followed by
@@ -82,20 +103,23 @@ export const keysOfNamesakes = (key: string, count: number, partitions: number):
   return keys;
 };
 
-export const areSameFields = (one: GroupFields, other: GroupFields): boolean => {
+export const areSameFields = (one: StoredFields, other: StoredFields): boolean => {
   for (const name in one) if (one[name] !== other[name]) return false;
   return true;
 };
 
-const checkedScalars = (given: unknown): GroupFields => {
+const checkedScalars = (given: unknown): StoredFields => {
   if (typeof given !== 'object' || given === null || Array.isArray(given))
     throw new TypeError(`groupBy returns an object of fields, not ${shown(given)}`);
-  const fields = given as GroupFields;
+  let fields = given as StoredFields;
   for (const name in fields) {
-    if (!isScalar(fields[name]))
-      throw new TypeError(`${name} is ${shown(fields[name])}; groups are by texts, numbers, booleans and null`);
-    if (typeof fields[name] === 'string' && NEITHER_TEXT_NOR_BYTE.test(fields[name]))
+    const field: unknown = fields[name];
+    if (typeof field === 'string' && NEITHER_TEXT_NOR_BYTE.test(field))
       throw new RangeError('the key of the group is not valid Unicode');
+    if (isScalar(field)) continue;
+    if (!isValidDate(field))
+      throw new TypeError(`${name} is ${shown(field)}; groups are by texts, numbers, booleans, dates and null`);
+    fields = { ...fields, [name]: DATE_FIELD + field.toISOString() };
   }
   return fields;
 };
@@ -129,7 +153,7 @@ export class Grouping {
     return { fields, fieldsKey, pane, rows: 1, inputs };
   }
 
-  protected checkKey(key: string, _fields: GroupFields): void {
+  protected checkKey(key: string, _fields: StoredFields): void {
     if (this.window === null && key.includes(FURTHER_MARK) && FURTHER_KEY.test(key))
       throw new RangeError(`the key of the group ends in ${FURTHER_MARK} and a number, which is reserved`);
   }

@@ -1,9 +1,9 @@
 import { LargeMap, SortedBytes, SortedLoad, TEXT_END, sortedBytesOf, textOfSortedBytes } from '#maps';
 import type { FrozenState, Loading } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
-import { shown } from '../boundary/shown-value.js';
 import type { StepFailures } from './dead-rows.js';
 import { Fingerprints, fingerprintOf } from './fingerprints.js';
+import { foreignKeyOf } from './foreign-keys.js';
 import { JoinSide, bytesOfJoined, measured, timeOfPair, type Measured } from './join-side.js';
 import { Operator, returned, timed, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
 import { MAP_ENTRY_BYTES, textBytes } from './rows.js';
@@ -230,11 +230,4 @@ export const sourcesOf = (operator: Operator): Operator[] => {
   const reached = new Set([operator]);
   for (const { inputs } of reached) for (const input of inputs) reached.add(input);
   return [...reached].filter(({ inputs }) => inputs.length === 0);
-};
-
-const foreignKeyOf = (given: unknown): string | null => {
-  if (given === null || given === undefined) return null;
-  if (typeof given !== 'string' && !Number.isFinite(given))
-    throw new TypeError(`a join is on a text, a number or null, not ${shown(given)}`);
-  return String(given as string | number);
 };

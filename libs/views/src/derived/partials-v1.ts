@@ -7,9 +7,9 @@ import {
   groupKeyOf,
   type Contribution,
   type RowContribution,
+  type StoredFields,
 } from './grouping.js';
 import type { AggregateCall } from './steps.js';
-import type { GroupFields } from './table.js';
 
 /**
  * The first rule of partial aggregates, which is that of 0.3.0. Hosts of both releases must compute the same entries by it,
@@ -22,7 +22,7 @@ export const FIRST_GROUP_MARK = 'g';
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
 export class FirstGrouping extends Grouping {
-  protected override checkKey(key: string, fields: GroupFields): void {
+  protected override checkKey(key: string, fields: StoredFields): void {
     if (key === '' && this.window === null) throw new RangeError('the key of the group is empty');
     if (LONE_SURROGATE.test(Object.values(fields).join()))
       throw new RangeError('the key of the group is not valid Unicode');

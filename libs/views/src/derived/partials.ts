@@ -10,8 +10,17 @@ import { untypedRuleOf, type UntypedRule } from '../projection/untyped-records.j
 import type { ViewEvent } from '../projection/view-event.js';
 import type { DeclaredTopic } from '../topics/topic.js';
 import { codeOfUpgrade } from '../topics/upgrade.js';
-import type { Input } from './aggregates.js';
-import { Grouping, NO_INPUTS, fieldsKeyOf, groupKeyOf, type Contribution, type RowContribution } from './grouping.js';
+import { keepsValues, type Input } from './aggregates.js';
+import {
+  Grouping,
+  NO_INPUTS,
+  fieldsKeyOf,
+  groupKeyOf,
+  isDateField,
+  type Contribution,
+  type RowContribution,
+  type StoredFields,
+} from './grouping.js';
 import { asInTable } from './chain-event.js';
 import { resultsOf } from './operator.js';
 import { FIRST_GROUP_MARK, FirstGrouping } from './partials-v1.js';
@@ -24,7 +33,6 @@ import {
   type AggregateStep,
   type ViewStep,
 } from './steps.js';
-import type { GroupFields } from './table.js';
 import { expiryOf, windowsOf } from './windows.js';
 
 /**
@@ -75,10 +83,15 @@ const shapeIdOf = ({ calls, window }: Grouping, type: string | undefined): strin
 
 const TYPE_LETTERS: Readonly<Record<string, string>> = { string: 't', number: 'n', boolean: 'b', object: 'z' };
 
+const letterOf = (field: StoredFields[string]): string => {
+  if (field === '') return 'e';
+  return isDateField(field) ? 'd' : TYPE_LETTERS[typeof field];
+};
+
 /** Returns letters that tell apart the fields which make one key. */
-const lettersOf = (fields: GroupFields): string => {
+const lettersOf = (fields: StoredFields): string => {
   let letters = '';
-  for (const name in fields) letters += fields[name] === '' ? 'e' : TYPE_LETTERS[typeof fields[name]];
+  for (const name in fields) letters += letterOf(fields[name]);
   return letters;
 };
 
@@ -90,10 +103,10 @@ export class PartialAggregates extends ProjectionDefinition {
   override readonly code: readonly unknown[];
   override readonly untyped: UntypedRule;
   override readonly firstStep: ProjectionDefinition['firstStep'];
+  override readonly keepsValues: boolean;
   private readonly grouping: Grouping;
   private readonly firstGrouping: FirstGrouping;
   private readonly valuesOf: ReturnType<typeof resultsOf>;
-  private readonly collectsInputs: boolean;
   /** The topic's declaration if it has the option `at`, and otherwise null. */
   private readonly timedTopic: DeclaredTopic | null;
 
@@ -114,7 +127,7 @@ export class PartialAggregates extends ProjectionDefinition {
       steps.every(({ kind }) => kind !== 'flatMap') && grouping.calls.every(({ kind }) => FIRST_KINDS.includes(kind));
     this.firstStep = hasFirstRule ? this.stepByFirstRule.bind(this) : null;
     this.firstGrouping = new FirstGrouping(step);
-    this.collectsInputs = grouping.calls.some(({ kind }) => ['top', 'orderedTop', 'collect'].includes(kind));
+    this.keepsValues = grouping.calls.some(keepsValues);
     this.isDraft = of.edition !== '';
     const { fields, window, aggregates } = step;
     const inputs = Object.values(aggregates).flatMap(functionsOf);
@@ -184,7 +197,7 @@ export class PartialAggregates extends ProjectionDefinition {
     const key = GROUP_MARK + letters + tail;
     const known = deferred.byKey.get(key)?.state as PartialAggregate | undefined;
     const isSmall =
-      !this.collectsInputs && inputs.every((input) => typeof input === 'number' || input.length < SMALL_INPUT_CHARS);
+      !this.keepsValues && inputs.every((input) => typeof input === 'number' || input.length < SMALL_INPUT_CHARS);
     // An event that may fail works on a copy.
     const text = known === undefined ? read(bytesOfKey(key)) : isSmall ? null : JSON.stringify(known);
     const partial: PartialAggregate =

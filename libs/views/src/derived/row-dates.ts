@@ -1,11 +1,14 @@
 /**
- * A derived view stores its rows as JSON, in which a `Date` is a text. Readers get the `Date` back where the view's declaration shows which
- * fields have one: the view lists them in its option `dates`, or it only filters a topic, whose schema then tells.
+ * A derived view stores its rows as JSON, in which a `Date` is a text with a mark (date-marks.ts). A node before 0.7.0 writes no marks, so
+ * readers also get a `Date` where the view's declaration shows one: the view lists the field in its option `dates`, or it only filters a
+ * topic, whose schema then tells.
  */
+import { ProjectionDefinition, emptyView } from '../projection/definition.js';
 import { checkedValue } from '../topics/topic-values.js';
 import type { DeclaredTopic } from '../topics/topic.js';
 import { hasMembers } from '../topics/value-members.js';
-import { encodeRow, isValidDate } from './rows.js';
+import { withMarkedDates } from './date-marks.js';
+import { isValidDate } from './rows.js';
 import type { ChainStep, ViewStep } from './steps.js';
 
 type Path = readonly string[];
@@ -44,51 +47,55 @@ const originOf = ({ input }: ViewStep): ChainStep => {
 /** The dates in the rows of one derived view. */
 export class RowDates {
   /** The fields of the option `dates`, with those of a view that this one only filters. */
-  readonly paths: readonly Path[];
+  private readonly paths: readonly Path[];
   /** The topic that the view only filters, if there is one. */
   private readonly topic: DeclaredTopic | undefined;
-  /** Whether the schema gives every reader of the rows its dates. An index function would still get texts. */
-  private readonly isToldBySchema: boolean;
 
   constructor(view: ViewStep) {
-    const { dates = [], indexes, sorted } = view.options;
+    const { dates = [] } = view.options;
     const origin = originOf(view);
     const inner = origin.kind === 'view' ? new RowDates(origin) : null;
     this.paths = [...(inner?.paths ?? []), ...dates.map((field) => field.split('.'))];
     // The `map` that follows a declared topic is the one that parses its rows.
     this.topic = origin.kind === 'map' && origin.input.kind === 'table' ? origin.input.declared : undefined;
-    this.isToldBySchema = this.topic !== undefined && Object.keys({ ...indexes, ...sorted }).length === 0;
   }
 
-  /** Returns a row's JSON. A date that readers would get as a text is reported as a mistake. @throws as `encodeRow` */
-  encode(row: unknown): Buffer {
-    return encodeRow(this.withTexts(row), undefined, this.isToldBySchema && 'dates');
-  }
-
-  /** Returns the row with texts in the fields of `dates`. */
-  withTexts(row: unknown): unknown {
-    let converted = row;
-    for (const path of this.paths) converted = convertedAt(converted, path, textOf);
-    return converted;
-  }
-
-  /** Returns a stored row with a `Date` in the fields of `dates`. */
-  withDates(stored: unknown): unknown {
-    let converted = stored;
+  /** Returns a stored row with its marked dates, and with a `Date` in the fields of `dates`. */
+  parse(text: string, stored: unknown = JSON.parse(text)): unknown {
+    let converted = withMarkedDates(stored, text);
     for (const path of this.paths) converted = convertedAt(converted, path, dateOf);
     return converted;
   }
 
-  /** Returns a row as a typed reader gets it. `json` returns a new copy of the stored row each time, since a schema may change its input. */
-  read(key: string, json: () => unknown): unknown {
+  /** Returns a row as a typed client gets it. `json` returns a new copy of the stored row each time, since a schema may change its input. */
+  read(key: string, text: string, json: () => unknown): unknown {
     const { topic } = this;
-    const stored = json();
-    if (topic === undefined) return this.withDates(stored);
+    const row = this.parse(text, json());
+    if (topic === undefined) return row;
     try {
-      return this.withDates(withDatesOf(stored, checkedValue(topic, { key, type: null }, json())));
+      return withDatesOf(row, checkedValue(topic, { key, type: null }, json()));
     } catch {
       // The row has passed the node's schema. During a deployment the reader may have another, which must not hide the row.
-      return this.withDates(stored);
+      return row;
     }
+  }
+}
+
+/** The name, version and indexes of a derived view. Its index functions get rows with dates, and a date that they return stands for its text. */
+export class ResultDefinition extends ProjectionDefinition {
+  private readonly dates: RowDates;
+
+  /** @throws TidelineError `bad-option` */
+  constructor(view: ViewStep, edition: string) {
+    super(emptyView({ ...view.options, topic: 'none' }), edition);
+    this.dates = new RowDates(view);
+  }
+
+  override parse(text: string): unknown {
+    return this.dates.parse(text);
+  }
+
+  protected override callIndex(number: number, row: unknown, key: string): unknown {
+    return convertedAt(super.callIndex(number, row, key), [], textOf);
   }
 }

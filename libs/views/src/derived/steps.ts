@@ -108,8 +108,8 @@ export interface WindowOptions<Row = unknown, Context = unknown> {
    * - Raise the version when you add, change or remove the option. A version with it begins once all nodes run 0.7.0 or later.
    */
   readonly timeZone?: string;
-  /** Returns the row's time, in ms since the epoch. A table needs it. For events, the default is their topic's `at`, or else the record's timestamp. */
-  readonly at?: (row: Row, context: Context) => number;
+  /** Returns the row's time, as a date or in ms since the epoch. A table needs it. For events, the default is their topic's `at`, or else the record's timestamp. */
+  readonly at?: (row: Row, context: Context) => number | Date;
   /**
    * For events only: a window expires this long after its end, by log time. Default: never. Later events are counted in the description's
    * `lateEvents`.
@@ -184,9 +184,8 @@ export interface DerivedViewOptions<Row = unknown, Lookups extends string = stri
    */
   readonly from?: ViewStart;
   /**
-   * The fields of the rows that hold a `Date`, such as `['due', 'comments.at']`. A row is stored as JSON, in which a date is a text. Typed
-   * clients, `testViews`, index functions and further views get a `Date` in these fields again. Dots lead into objects and lists. A view that
-   * only filters a declared topic needs the option only if it has `indexes` or `sorted`, or feeds another view.
+   * Fields whose ISO texts are read as a `Date`, such as `['due', 'comments.at']`. Dots lead into objects and lists. A view needs the option
+   * only for clients before 0.7.0, since later ones get a `Date` wherever the view's row has one.
    */
   readonly dates?: readonly string[];
   /** Secondary lookups by name. */

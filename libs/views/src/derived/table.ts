@@ -20,7 +20,7 @@ import type {
 } from './steps.js';
 
 /** The values by which rows are grouped. */
-export type GroupFields = Readonly<Record<string, string | number | boolean | null>>;
+export type GroupFields = Readonly<Record<string, string | number | boolean | Date | null>>;
 
 export type Aggregates<Row, Context> = Readonly<Record<string, Aggregate<Row, unknown, Context>>>;
 // These two are not exported, so that an application's declaration files spell them out and need no name for them.
@@ -100,7 +100,8 @@ export abstract class Rows<Row, Context> {
    * One row per group, keyed by the fields' texts joined with `/`. With several fields, `/` and `%` in a text become `%2F` and `%25`;
    * `groupKey` makes such a key for a join. A field that is undefined leaves the row out.
    *
-   * - Null has the key `null`, and the empty text the key `""`.
+   * - Null has the key `null`, the empty text the key `""`, and a date its ISO text. A join by the field's value finds the group of
+   *   every text, and not that of null; `groupKey({ field: null })` finds that.
    * - `1` and `'1'` are two groups. While both exist, the text's key gets `%~` and a number, as in `1%~2`, and a join finds the other
    *   group. A single field must not end like that.
    */
@@ -114,7 +115,10 @@ export abstract class Rows<Row, Context> {
     return new Groups({ input: this.step, fields: undefined, window: options as WindowOptions });
   }
 
-  /** One row for everything, under the key `all`. */
+  /**
+   * One row for everything, under the key `all`. While there are no rows, a view of it is empty. A join or a union gets SQL's row even then:
+   * counts are 0, `top` and `collect` are empty, and the other columns are null, whatever their types say.
+   */
   aggregate<Columns extends Aggregates<Row, Context>>(columns: Columns): Table<Flat<Results<Columns>>> {
     return this.whole().aggregate(columns);
   }
@@ -128,7 +132,8 @@ export abstract class Rows<Row, Context> {
   }
 }
 
-export type ForeignKey = string | number | null | undefined;
+/** A value that stands for a key by its text. A date has its ISO text, which is also the key of its group. */
+export type ForeignKey = string | number | boolean | Date | null | undefined;
 
 type JoinField = string | number | bigint | boolean | Date | null | undefined;
 /**

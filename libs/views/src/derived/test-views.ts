@@ -88,7 +88,7 @@ const jsonOf = <Row>(rows: IndexedTable, dates?: RowDates): Record<string, Row> 
     });
     for (const { key, value } of page.entries) {
       const json = (): unknown => JSON.parse(value.toString());
-      found.push([textOfKey(key), (dates ? dates.read(textOfKey(key), json) : json()) as Row]);
+      found.push([textOfKey(key), (dates ? dates.read(textOfKey(key), value.toString(), json) : json()) as Row]);
     }
     [after, more] = [page.entries.at(-1)?.key ?? null, page.more];
   }

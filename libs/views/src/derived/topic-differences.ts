@@ -4,6 +4,7 @@ import type { FeedChange, RecordInput } from '#wire';
 import type { IndexedTable } from '../projection/indexed-table.js';
 import { textOfKey } from '../projection/key-text.js';
 import type { PlannedSource } from './plan.js';
+import { withoutDateMarks } from './date-marks.js';
 import { MAP_ENTRY_BYTES, hashOfEntry, textBytes } from './rows.js';
 import { FedPartition, type FeedSource, type SourcePartition } from './source-partition.js';
 import type { UnfitRows } from './unfit-rows.js';
@@ -121,7 +122,9 @@ export class TopicDifferences implements FeedSource {
       if (records.length === BATCH_RECORDS_MAX || bytes >= BATCH_BYTES) break;
       const key = Buffer.from(text, 'latin1');
       const value = this.rows.get(key, this.rows.logTime)?.value;
-      records.push(value === undefined ? { key, value: null } : { key, value, headers: HEADERS });
+      records.push(
+        value === undefined ? { key, value: null } : { key, value: withoutDateMarks(value), headers: HEADERS },
+      );
       bytes += key.length + (value?.length ?? 0);
       taken.push(text);
     }

@@ -1,6 +1,7 @@
 import { shown } from '../boundary/shown-value.js';
 import { isTtl } from '../projection/definition.js';
 import { TIME_MAX } from '../projection/event-time.js';
+import { isValidDate } from './rows.js';
 import type { WindowOptions } from './steps.js';
 import { DAY_MS, TimeZone } from './time-zone.js';
 
@@ -49,8 +50,9 @@ export const windowProblem = (window: WindowOptions, isOfEvents: boolean): strin
     : `a window's keepMs is a whole number from 0 to ${WINDOW_MS_MAX}, not ${shown(keepMs)}`;
 };
 
-/** @throws RangeError for a value that is no time */
-export const checkedTime = (time: unknown): number => {
+/** Returns the ms of a number or a date. @throws RangeError for a value that is no time */
+export const checkedTime = (given: unknown): number => {
+  const time = typeof given !== 'number' && isValidDate(given) ? given.getTime() : given;
   if (typeof time !== 'number' || !(time >= 0 && time <= TIME_MAX))
     throw new RangeError(`a row's time is in ms since 1970, not ${shown(time)}`);
   return time;

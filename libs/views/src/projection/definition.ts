@@ -295,6 +295,8 @@ export class ProjectionDefinition {
   readonly rekeyed: boolean;
   /** `step` by the rule of an earlier release (step-rule.ts); null if the rule never changed. */
   readonly firstStep: ((event: ViewEvent, read: (key: Buffer) => string | null) => Step) | null = null;
+  /** Whether the states have values of `top` or `collect`, whose form has changed (step-rule.ts). */
+  readonly keepsValues: boolean = false;
   readonly from: ViewStart | null;
   readonly migration: {
     readonly from: ProjectionDefinition;
@@ -504,7 +506,7 @@ export class ProjectionDefinition {
   storedIndexedBy(key: Buffer, text: string, logTime: number): IndexedValues | Failure {
     const subject = new IndexedEntry(key.toString(), { logTime });
     return this.guarded(subject, () => {
-      const state: unknown = JSON.parse(text);
+      const state = this.parse(text);
       return this.indexes.map((_index, i) => {
         try {
           return this.valuesIn(i, state, subject.key);
@@ -516,10 +518,19 @@ export class ProjectionDefinition {
     });
   }
 
-  private valuesIn(number: number, state: unknown, key: string): readonly string[] {
+  /** Returns a stored state as index functions get it. */
+  parse(text: string): unknown {
+    return JSON.parse(text);
+  }
+
+  protected callIndex(number: number, state: unknown, key: string): unknown {
     const { [number]: index } = this.indexes;
+    return index(state, key);
+  }
+
+  private valuesIn(number: number, state: unknown, key: string): readonly string[] {
     const name = this.indexNames[number];
-    const given = index(state, key);
+    const given = this.callIndex(number, state, key);
     if (given === null || given === undefined) return [];
     let values: string[];
     if (number >= this.lookupNames.length) values = [sortableOf(given, name)];

@@ -33,7 +33,7 @@ import { batchOfEvent, encodeParked } from './parked-event.js';
 import { PARKED_EVENTS_MAX, ParkedEvents, type ParkedPage } from './parked-events.js';
 import { REPLAY_TYPE, decodeReplay } from './replay-command.js';
 import { SKIPPED, Skips, remedyOfOverrun, stoppedCallOf } from './skips.js';
-import { NEW_PARTIALS, STRICT_BOUNDARY, StepRule } from './step-rule.js';
+import { DATE_MARKS, NEW_PARTIALS, STRICT_BOUNDARY, StepRule } from './step-rule.js';
 import { NO_TYPE, UNTYPED_LISTED_MAX, typedBy, type UntypedRule } from './untyped-records.js';
 import { isOverruledBy, startOf, type VersionStart } from './version-start.js';
 import { eventOf, type ViewEvent } from './view-event.js';
@@ -82,6 +82,7 @@ export class Projection {
   protected readonly skips: Skips;
   private readonly partialsRule: StepRule | null;
   private readonly boundaryRule: StepRule;
+  private readonly datesRule: StepRule | null;
   /** Offset of a record ahead that discards all parked events. Events before it that find no room are dropped. */
   private discardAhead: Offset = NO_OFFSET;
 
@@ -94,7 +95,8 @@ export class Projection {
     this.start = startOf(map);
     this.partialsRule = definition.firstStep && new StepRule(NEW_PARTIALS, definition, map);
     this.boundaryRule = new StepRule(STRICT_BOUNDARY, definition, map);
-    this.rules = [this.partialsRule, this.boundaryRule].filter((rule) => rule !== null);
+    this.datesRule = definition.keepsValues ? new StepRule(DATE_MARKS, definition, map) : null;
+    this.rules = [this.partialsRule, this.boundaryRule, this.datesRule].filter((rule) => rule !== null);
     this.skips = new Skips(map, partition, definition.skipsAhead);
     recallMistake(map, definition);
     this.table = new IndexedTable(map, definition);
@@ -149,14 +151,21 @@ export class Projection {
    */
   applyWithin(batches: Buffer, overdue: () => boolean): boolean {
     const { definition } = this;
-    // All partitions of a host share the boundary, and each has its own rule.
-    definition.boundary.isLenient = this.boundaryRule.isFirst;
+    this.setRules();
     try {
       return this.finishBatch(overdue) ? this.applyRun(batches, overdue) : this.halt !== null;
     } finally {
       definition.boundary.isLenient = false;
+      definition.boundary.marksDates = true;
       noteMistake(this.map, definition);
     }
+  }
+
+  /** All partitions of a host share the boundary, and each has its own rules. */
+  private setRules(): void {
+    const { boundary } = this.definition;
+    boundary.isLenient = this.boundaryRule.isFirst;
+    boundary.marksDates = this.datesRule?.isFirst !== true;
   }
 
   private applyRun(batches: Buffer, overdue: () => boolean): boolean {
@@ -241,7 +250,7 @@ export class Projection {
     const { definition } = this;
     const rule = this.rules.find(({ switchId }) => startRecordAt(batches, at, switchId) !== null);
     rule?.switch();
-    definition.boundary.isLenient = this.boundaryRule.isFirst;
+    this.setRules();
     const record = startRecordAt(batches, at, definition.id);
     if (rule?.isWrong === true) {
       const reason = `other hosts have applied its first events by the rule of ${rule.change.release}`;

@@ -7,7 +7,6 @@ import { Overrun } from '../boundary/boundary.js';
 import { textOfMistake } from '../boundary/mistakes.js';
 import { DeadRows } from '../derived/dead-rows.js';
 import { DerivedMap } from '../derived/derived-map.js';
-import { encodeRow } from '../derived/rows.js';
 import { SLICE_ITEMS } from '../queries/remembered-items.js';
 import type { ListedSelection } from '../queries/selection.js';
 import { Apply, View, definitionOf, type ProjectionDefinition, type ViewOptions } from './definition.js';
@@ -193,7 +192,7 @@ describe('an index that reads the clock and random numbers', () => {
   test("goes by a derived row's own time, which its entry does not have", () => {
     const definition = definitionOf(viewOf({ indexes: { by: ({ n }) => (n > 0 ? Date.now() : 'none') } }));
     const failures = new DeadRows([], definition.boundary).ofStep({ step: 'view', halts: false, isFollowed: false });
-    const rows = new DerivedMap(definition, { partitions: 1, owned: [0] }, failures, { encode: encodeRow });
+    const rows = new DerivedMap(definition, { partitions: 1, owned: [0] }, failures);
     const keysBy = (value: string) => keysOf(rows.partitions.get(0)!, { kind: 'lookup', index: 'by', value });
     rows.writingAt = { offset: asOffset(1), logTime: asLogTime(900) };
     rows.put('a', { n: 0 }, 100);

@@ -27,6 +27,8 @@ export const NEW_PARTIALS: RuleChange = { name: 'rule', level: LEVEL_OF.derivedR
  * without a type is not passed over (untyped-records.ts).
  */
 export const STRICT_BOUNDARY: RuleChange = { name: 'boundary', level: LEVEL_OF.boundary, release: '0.4.0' };
+/** `top` and `collect` mark the dates in the values that they keep, so that those come back as dates. */
+export const DATE_MARKS: RuleChange = { name: 'dates', level: LEVEL_OF.dateMarks, release: '0.6.0' };
 
 /**
  * Whether one partition of a projection computes by the rule before a change, or by the one after it.

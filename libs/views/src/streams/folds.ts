@@ -26,14 +26,14 @@ export const PARTNERS_MAX = 15_000;
 
 export interface TimeOptions<Value> {
   /**
-   * Returns the event's time, in ms since the epoch. Prefer the topic's option `at`: this one is a second time, which `delayMs` does not cover,
+   * Returns the event's time, as a date or in ms. Prefer the topic's option `at`: this one is a second time, which `delayMs` does not cover,
    * so it must agree with the event's timestamp within `graceMs`. Default: that timestamp. If it is more than five minutes ahead of its append,
    * the event is late, and counts at the stream time.
    *
    * A result that is more than 30 days ahead stays in its own window, and closes no other. To bound it more closely:
    * `({ time }, { streamTime }) => Math.min(time, streamTime)`.
    */
-  readonly at?: (value: Value, event: FoldEvent) => number;
+  readonly at?: (value: Value, event: FoldEvent) => number | Date;
   /**
    * How long a result stays open for events that come later than their topic's `delayMs` allows. Default 1,000. Behind a join with
    * `unmatched`, the grace is at least that join's wait.
@@ -268,6 +268,7 @@ export const sessioning = (gapMs: number, columns: Columns, options: TimeOptions
     call: 'sessions',
     shape: `sessions ${summaries.shape}`,
     columns: summaries.columns,
+    keepsValues: summaries.keepsValues,
     problem,
     code,
     on,
@@ -312,7 +313,18 @@ export const finalWindowing = (options: FinalWindowOptions<unknown>, columns: Co
   };
   const code = [graceMs, keepMs, atOf, ...summaries.code];
   const id = `windows ${sizeMs} ${shape.everyMs}${timeZone === undefined ? '' : ` ${timeZone}`} ${summaries.shape}`;
-  return { call: 'finalWindows', shape: id, columns: summaries.columns, timeZone, problem, code, on, ...parts };
+  const { keepsValues } = summaries;
+  return {
+    call: 'finalWindows',
+    shape: id,
+    columns: summaries.columns,
+    keepsValues,
+    timeZone,
+    problem,
+    code,
+    on,
+    ...parts,
+  };
 };
 
 /** An event that waits for partners until a stream time. */

@@ -3,8 +3,11 @@ import { packedFailure, textOfFailure, type Failure } from '../boundary/boundary
 import { ownCopy } from '../boundary/copies.js';
 import { reporterOfInitial, settled } from '../boundary/json-changes.js';
 import { running, type Subject } from '../boundary/running-call.js';
+import { foreignKeyOf, isGrouping, keyMakerOf } from '../derived/foreign-keys.js';
+import { groupKeyOf } from '../derived/grouping.js';
 import { flowThrough, resultsOf, returned, type Flow } from '../derived/operator.js';
-import { parseRow } from '../derived/rows.js';
+import { RowDates } from '../derived/row-dates.js';
+import { isValidDate, parseRow } from '../derived/rows.js';
 import { isRowStep, rowStepsOf, type ChainStep } from '../derived/steps.js';
 import { checkedTime } from '../derived/windows.js';
 import {
@@ -81,6 +84,8 @@ export type Lookups = Generator<WantedRows, (readonly StreamRecord[] | string)[]
 interface Lookup {
   readonly step: LookupStep;
   readonly view: string;
+  /** The dates of the table's rows, if it is a derived view. */
+  readonly dates: RowDates | null;
   /** Applies the table's own calls to a row. */
   readonly rowsOf: ReturnType<typeof resultsOf>;
   readonly next: Flow<StreamEvent>;
@@ -104,6 +109,19 @@ export const failedWith = (step: Extract<Step, Failure> & FullKeyFailure): Outco
 export const viewOfLookup = ({ other }: LookupStep): string => {
   const { first } = rowStepsOf(other);
   return first.kind === 'view' ? first.options.name : (first as Extract<ChainStep, { kind: 'table' }>).view;
+};
+
+const lookupOf = (step: LookupStep, next: Flow<StreamEvent>): Lookup => {
+  const { first, steps } = rowStepsOf(step.other);
+  const dates = first.kind === 'view' ? new RowDates(first) : null;
+  return { step, view: viewOfLookup(step), dates, rowsOf: resultsOf(steps), next };
+};
+
+/** Returns the key that a lookup's function asks for, or null if no row can have it. @throws TypeError or RangeError */
+const keyOfLookup = ({ other }: LookupStep, given: unknown): Buffer | null => {
+  if (given === null || given === undefined) return null;
+  if (given === '') return isGrouping(keyMakerOf(other)) ? Buffer.from(groupKeyOf('', null)) : null;
+  return keyBytesOf(typeof given === 'boolean' || isValidDate(given) ? foreignKeyOf(given) : given, 'lookup');
 };
 
 const versionOfLookup = ({ other }: LookupStep): number => {
@@ -259,7 +277,7 @@ export class StreamChain {
   }
 
   private combine(
-    { step, rowsOf, next }: Lookup,
+    { step, dates, rowsOf, next }: Lookup,
     keyed: readonly Keyed[],
     rows: ReadonlyMap<string, string | null>,
   ): readonly Output[] | string {
@@ -267,7 +285,7 @@ export class StreamChain {
     const outcome = this.run(this.subjectOf(step, keyed[0], 'combine'), NO_STATES, () => {
       for (const { value, event, key } of keyed) {
         const text = key && rows.get(key.toString('latin1'))!;
-        const [row = null] = text === null ? [] : rowsOf(parseRow(text), textOfKey(key!));
+        const [row = null] = text === null ? [] : rowsOf(dates ? dates.parse(text) : parseRow(text), textOfKey(key!));
         // The value stays in the outbox, and is combined again if its record cannot be sent.
         const own = ownCopy(value);
         const seen = value === event.value ? { ...event, value: own } : event;
@@ -282,8 +300,7 @@ export class StreamChain {
     if (outputs.length === 0) return [];
     const keyed = this.definition.guarded(this.subjectOf(step, outputs[0].waiting!, 'on'), () =>
       outputs.map(({ waiting }) => {
-        const given = step.on(waiting!.value, waiting!.event) ?? '';
-        return { ...waiting!, key: given === '' ? null : keyBytesOf(given, 'lookup') };
+        return { ...waiting!, key: keyOfLookup(step, step.on(waiting!.value, waiting!.event)) };
       }),
     );
     return Array.isArray(keyed) ? keyed : this.failedLookup(outputs[0].waiting!, keyed);
@@ -405,7 +422,7 @@ export class StreamChain {
         this.fold = { step, next: step.call === 'fold' ? withOwnCopy(next) : next };
         return this.flowOf(step.input, this.folding(step, this.fold.next));
       case 'lookup':
-        this.lookups.unshift({ step, view: viewOfLookup(step), rowsOf: resultsOf(rowStepsOf(step.other).steps), next });
+        this.lookups.unshift(lookupOf(step, next));
         return this.flowOf(step.input, (value, event) => {
           const record = recordOf(value, event);
           // A fold may go on to change an object that it has emitted.

@@ -51,6 +51,7 @@ const codeOf = (step: ChainStep): unknown[] => {
 export class StreamDefinition extends ProjectionDefinition {
   override readonly code: readonly unknown[];
   override readonly untyped: UntypedRule;
+  override readonly keepsValues: boolean;
   /** The topic that the stream appends to. */
   readonly target: string;
   /** The topic for its late events, or null. */
@@ -102,6 +103,7 @@ export class StreamDefinition extends ProjectionDefinition {
     this.writtenTopics = this.lateTo === null ? [this.target] : [this.target, this.lateTo];
     this.shape = fold?.shape ?? STATELESS;
     this.columns = fold?.columns ?? null;
+    this.keepsValues = fold?.keepsValues === true;
     this.openTable = fold?.openTable;
     this.restamps = fold?.call === 'fold' || fold?.hasAt === true;
     const isByOrder = fold?.call === 'fold' || fold?.call === 'deduplicate';

@@ -77,6 +77,8 @@ export interface Folding {
   readonly shape: string;
   /** The columns of sessions or final windows. */
   readonly columns?: readonly Column[];
+  /** Whether one of those columns is a `top` or a `collect`. */
+  readonly keepsValues?: boolean;
   /** Whether the call has the option `at`. */
   readonly hasAt?: boolean;
   /** The time zone of final windows. */

@@ -1,4 +1,4 @@
-import type { Input } from '../derived/aggregates.js';
+import { keepsValues, type Input } from '../derived/aggregates.js';
 import { Grouping, type Contribution } from '../derived/grouping.js';
 import { formOf, functionsOf, type AggregateStep } from '../derived/steps.js';
 import { codeHashOf } from '../projection/code-hash.js';
@@ -45,6 +45,10 @@ export class Summaries {
   /** Tells for each column whether it keeps all its different inputs. */
   get keepsAll(): boolean[] {
     return this.grouping.aggregators.map(({ condense }) => condense === null);
+  }
+
+  get keepsValues(): boolean {
+    return this.grouping.calls.some(keepsValues);
   }
 
   get code(): unknown[] {
