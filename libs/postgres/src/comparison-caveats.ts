@@ -33,7 +33,7 @@ const BY_TYPE = new Map<string, ComparisonCaveat>([
     'citext',
     {
       text: "ignores case in SQL, but not in JavaScript. Compare, group and join by toLowerCase(), and give find mode: 'insensitive'",
-      sample: 'Ann',
+      sample: 'Ann@example.com',
     },
   ],
   [
@@ -56,6 +56,14 @@ const BY_TYPE = new Map<string, ComparisonCaveat>([
     {
       text: 'has times with their zones as texts, which JavaScript orders without regard to the zone. Convert them to UTC before you order them',
       sample: '12:00:00+02',
+    },
+  ],
+  [
+    'money',
+    {
+      text: 'has texts such as $12.50, which JavaScript neither adds nor orders as amounts. Convert them to numbers first',
+      sample: '$12.50',
+      isMended: true,
     },
   ],
   ['inet', ADDRESS],

@@ -146,8 +146,7 @@ const comparisonWarningOf = (tried: TriedField, type: ColumnType, field: Declare
 export const warningsOfField = (tried: TriedField, type: ColumnType, field: DeclaredField | null): string[] =>
   [
     field !== null && tried.column.isNullable && !type.isNotNull && nullWarningOf(tried.name, field),
-    field !== null && valueWarningOf(tried, type, field),
-    comparisonWarningOf(tried, type, field),
+    (field && valueWarningOf(tried, type, field)) ?? comparisonWarningOf(tried, type, field),
     NAMING_TYPE.test(type.scalar) &&
       `has the type ${type.declared}, whose text changes when the object that it names is renamed. No row changes then, so the topic keeps the old name. Store the name in a column of the type text`,
   ].flatMap((warning) => (warning ? `column ${tried.column.name} ${warning}` : []));

@@ -304,7 +304,8 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
     }
     for (const where of [{ at: '2026-03-01' }, { price: '9.5' }, { coins: '0' }, { cash: '$0.00' }, { likes: '9' }])
       await expect(client.view('items').find({ where })).rejects.toMatchObject({ code: 'bad-request' });
-    expect(await (await fetch(`${url}/openapi.json`)).text()).toMatch(/urn:tideline:topic:items/);
+    // The document has this id only if zod gives a JSON Schema.
+    expect(await (await fetch(`${url}/openapi.json`)).text()).toContain('urn:tideline:topic:items');
 
     await db.sql("ALTER TYPE urgency ADD VALUE 'now'");
     await db.sql("UPDATE items SET urgency = 'now' WHERE id = 2");

@@ -58,6 +58,7 @@ test.each<[string, string, z.ZodType]>([
   ['citext', 'ignores case in SQL', z.string()],
   ['citext[]', 'ignores case in SQL', z.array(z.email())],
   ['bpchar', 'is filled with spaces', z.string()],
+  ['money', 'neither adds nor orders', z.string()],
   ['interval', 'P10D is less than P2D', z.string()],
 ])('a column of the type %s gets the warning: %s', (type, warning, field) => {
   expect(warningsOf(type, field)).toEqual([expect.stringContaining(warning)]);

@@ -44,7 +44,10 @@ export const OF_PLAIN: readonly Form[] = [
   ['alter table t add more int generated always as (id * 2) stored', 'follows'],
   ['alter table t add more int generated always as (id * 2) virtual', 'follows', 18],
   [`update t set n = 5; alter table t drop early; ${WRITE}`, 'follows'],
-  ['alter table t drop n', { stops: /has no column n/, remedy: 'alter table t add n int default 4' }],
+  [
+    'alter table t drop n',
+    { stops: /has no column n\. Delete the field n/, remedy: 'alter table t add n int default 4' },
+  ],
   ['alter table t drop n, add n amount default 9', 'copies'],
   ['alter table t alter early type bigint', 'follows'],
   ['alter table t alter name type varchar(20)', 'follows'],
