@@ -39,16 +39,21 @@ interface Sources {
   readonly b: Rows;
   readonly events: readonly Row[];
   readonly now: number;
+  /** Whether a join or a union follows, which gets a row of an aggregate even for an empty table. */
+  readonly isCombined?: boolean;
 }
 /** A chain, and the same computation written plainly. */
 interface Chain {
   readonly rows: Table<Row>;
   plain(sources: Sources): Rows;
+  /** Returns the key of the row that a join finds by a text, where that is not the text itself. */
+  readonly keyOf?: ((text: string) => string) | undefined;
 }
 
 const FIRST_SEED = Number(process.env['SIM_SEED'] ?? 1);
 const PARTITIONS = 3;
-const KEYS = ['k0', 'k1', 'k2', 'k3', 'k4', 'k/%5', 'é6'];
+const KEYS = ['k0', 'k1', 'k2', 'k3', 'k4', 'k/%5', 'é6', 'null'];
+const TEXTS = [...KEYS, ''];
 const timeOf = ({ n }: Row): number => Math.abs(n) % 40;
 
 /** Folds every column into one row, so that a wrong one shows after further steps too. */
@@ -71,11 +76,14 @@ const summary = (
       11 * kinds +
       13 * best[0].n +
       17 * best.at(-1)!.n +
-      murmur2(Buffer.from(JSON.stringify(others)))) %
+      murmur2(
+        Buffer.from(JSON.stringify(others.flat().map((each) => (each instanceof Date ? { ms: +each } : each)))),
+      )) %
     97,
 });
 
 const orNull = ({ n }: Row): number | null => (n % 5 === 0 ? null : n);
+const dateOf = ({ n }: Row): Date => new Date(n);
 const FIRST_COLUMNS = {
   rows: count(),
   total: sum((row: Row) => row.n),
@@ -95,6 +103,11 @@ const LATER_COLUMNS = {
   exact: sum((row: Row) => row.n * 0.1, { scale: 1 }),
   text: sum((row: Row) => (row.n / 10).toFixed(1), { scale: 1 }),
   exactMean: avg(orNull, { scale: 2 }),
+  given: count(orNull),
+  earliest: min(dateOf),
+  latest: max(dateOf),
+  moments: countDistinct(dateOf),
+  dates: collect(dateOf, desc(dateOf)),
 };
 
 const compare = <Value>(x: Value, y: Value): number => Number(x > y) - Number(x < y);
@@ -117,6 +130,11 @@ const plainLaterColumns = (members: Row[]): unknown[] => {
     total / 10,
     (total / 10).toFixed(1),
     given.length === 0 ? null : given.reduce((x, y) => x + y) / given.length,
+    given.length,
+    new Date(numbers[0]),
+    new Date(numbers.at(-1)!),
+    new Set(numbers).size,
+    numbers.toReversed().map((n) => new Date(n)),
   ];
 };
 
@@ -164,12 +182,59 @@ const VALUES: ((row: Row) => string | number | null | (string | number | null)[]
   ({ g, n }) => [g.length, n % 7 === 0 ? null : Math.abs(n) % 3],
 ];
 
+const groupKeyOf = (text: string): string => (text === '' ? '""' : text);
+
+/** Aggregates all rows. Unlike `aggregated`, it can sum up an empty table. */
+const totalOf = <Context>(rows: Pick<Groups<Row, Context, object>, 'aggregate'>): Table<Row> =>
+  rows
+    .aggregate({ all: count(), given: count(orNull), total: sum(orNull), last: max(({ g }: Row): string | null => g) })
+    .map(({ all, given, total, last }) => ({ g: last ?? 'none', n: (all + 3 * given + (total ?? 41)) % 97 }));
+
+const plainTotal = (rows: readonly Row[], { isCombined }: Sources): Rows => {
+  const given = rows.flatMap((row) => orNull(row) ?? []);
+  const total = given.length === 0 ? 41 : given.reduce((x, y) => x + y);
+  const g =
+    rows
+      .map((row) => row.g)
+      .sort()
+      .at(-1) ?? 'none';
+  return new Map(
+    rows.length > 0 || isCombined ? [['all', { g, n: (rows.length + 3 * given.length + total) % 97 }]] : [],
+  );
+};
+
+const dayOf = ({ n }: Row): Date => new Date((n % 3) * 86_400_000);
+
+/** Joins each row with the latest one of its day. The dates pass through a grouping, `top` and a view. */
+const byDays = ({ rows, plain, keyOf }: Chain, name: string): Chain => {
+  const days = rows
+    .map((row) => ({ at: dateOf(row), day: dayOf(row) }))
+    .groupBy(({ day }) => ({ day }))
+    .aggregate({ last: top(1, ({ at }) => at) })
+    .view({ name, version: 1 });
+  return {
+    rows: rows.join(days, dayOf, ({ g }, { day, last }) => ({ g, n: day.getUTCDate() + last[0].at.getTime() })),
+    plain: (sources) => {
+      const all = [...plain({ ...sources, isCombined: true })];
+      const lastOf = (day: Date): number =>
+        Math.max(...all.filter(([, row]) => +dayOf(row) === +day).map(([, { n }]) => n));
+      return new Map(all.map(([key, row]) => [key, { g: row.g, n: dayOf(row).getUTCDate() + lastOf(dayOf(row)) }]));
+    },
+    keyOf,
+  };
+};
+
+const combine = (row: Row, partner: Row | null): Row => ({ g: partner?.g ?? row.g, n: row.n - (partner?.n ?? 50) });
+
+const combined = (plain: Chain['plain']) => (sources: Sources) => plain({ ...sources, isCombined: true });
+
 const randomChain = (below: (bound: number) => number, depth: number, names: string[]): Chain => {
   const hopping = { sizeMs: 20, everyMs: 10, at: timeOf };
   const byG = ({ g }: Row): { g: string } => ({ g });
   if (depth === 0) {
     const name = (['a', 'b', 'events'] as const)[below(3)];
     if (name !== 'events') return { rows: table(name), plain: (sources) => sources[name] };
+    if (below(4) === 0) return { rows: totalOf(events<Row>(name)), plain: (all) => plainTotal(all.events, all) };
     const hasLater = below(2) === 0;
     return {
       rows: aggregated(
@@ -182,12 +247,31 @@ const randomChain = (below: (bound: number) => number, depth: number, names: str
         plainGroups(sources.events, (row) => windowKeys(row, (start) => start + 30 > sources.now), hasLater),
     };
   }
-  const { rows, plain } = randomChain(below, depth - 1, names);
+  const { rows, plain, keyOf } = randomChain(below, depth - 1, names);
   const each = (change: (key: string, row: Row, sources: Sources) => [string, Row][]) => (sources: Sources) =>
     new Map([...plain(sources)].flatMap(([key, row]) => change(key, row, sources)));
   const shifted = ({ g, n }: Row): Row => ({ g, n: n + 1 });
   const items = (row: Row): Row[] => [row, shifted(row)].slice(0, timeOf(row) % 3);
-  const kind = below(16);
+  const kind = below(21);
+  if (kind === 16) return byDays({ rows, plain, keyOf }, `part${names.push('')}`);
+  if (kind === 17) return { rows: totalOf(rows), plain: (all) => plainTotal([...plain(all).values()], all) };
+  if (kind > 17) {
+    // The right side is an aggregate of everything, or has groups. Null may take the place of the text 'null' among those.
+    const source = randomChain(below, below(depth), names);
+    const fieldOf = ({ g }: Row): string | null => (g === 'null' && kind === 20 ? null : g);
+    const other = kind === 18 ? totalOf(source.rows) : aggregated(source.rows.groupBy((row) => ({ g: fieldOf(row) })));
+    const seen = below(2) === 0 ? other : other.view({ name: `part${names.push('')}`, version: 1 });
+    const partnerOf = (row: Row, all: Sources): Row | undefined => {
+      const members = [...source.plain(all).values()];
+      if (kind === 18) return plainTotal(members, all).get('all');
+      return plainGroups(members, (member) => (fieldOf(member) === row.g ? [row.g] : [])).get(row.g);
+    };
+    return {
+      rows: rows.leftJoin(seen, ({ g }) => (kind === 18 ? 'all' : g), combine),
+      plain: combined(each((key, row, all) => [[key, combine(row, partnerOf(row, all) ?? null)]])),
+      keyOf,
+    };
+  }
   if (kind > 12) {
     // The bounds lie within the time that a seed plays.
     const fromOf = (row: Row): number => (row.n % 3 === 0 ? -Infinity : timeOf(row));
@@ -195,28 +279,32 @@ const randomChain = (below: (bound: number) => number, depth: number, names: str
     return {
       rows: rows.during((row) => ({ from: fromOf(row), until: untilOf(row) })),
       plain: each((key, row, { now }) => (fromOf(row) <= now && now < untilOf(row) ? [[key, row]] : [])),
+      keyOf,
     };
   }
   if (kind === 0)
-    return { rows: rows.filter(({ n }) => n % 3), plain: each((key, row) => (row.n % 3 ? [[key, row]] : [])) };
-  if (kind === 1) return { rows: rows.map(shifted), plain: each((key, row) => [[key, shifted(row)]]) };
+    return { rows: rows.filter(({ n }) => n % 3), plain: each((key, row) => (row.n % 3 ? [[key, row]] : [])), keyOf };
+  if (kind === 1) return { rows: rows.map(shifted), plain: each((key, row) => [[key, shifted(row)]]), keyOf };
   if (kind === 2)
     return { rows: rows.flatMap(items), plain: each((key, row) => items(row).map((it, i) => [`${key}/${i}`, it])) };
   if (kind === 3)
-    return { rows: aggregated(rows.groupBy(byG)), plain: (all) => plainGroups(plain(all).values(), ({ g }) => [g]) };
+    return {
+      rows: aggregated(rows.groupBy(byG)),
+      plain: (all) => plainGroups(plain(all).values(), ({ g }) => [groupKeyOf(g)]),
+      keyOf: groupKeyOf,
+    };
   if (kind === 4) {
     const windows = (all: Sources): Rows => plainGroups(plain(all).values(), (row) => windowKeys(row, () => true));
     return { rows: aggregated(rows.groupBy(byG).window(hopping)), plain: windows };
   }
-  if (kind === 5) return { rows: rows.view({ name: `part${names.push('')}`, version: 1 }), plain };
+  if (kind === 5) return { rows: rows.view({ name: `part${names.push('')}`, version: 1 }), plain, keyOf };
   const other = randomChain(below, below(depth), names);
-  const combine = (row: Row, partner: Row | null): Row => ({ g: partner?.g ?? row.g, n: row.n - (partner?.n ?? 50) });
   if (kind === 8) {
     const marked = (sources: Sources): Rows =>
       new Map(
         [plain, other.plain].flatMap((of, i) => [...of(sources)].map(([key, row]) => [`${i}/${key}`, row] as const)),
       );
-    return { rows: rows.union(other.rows), plain: marked };
+    return { rows: rows.union(other.rows), plain: combined(marked) };
   }
   if (kind > 8) {
     const valueOf = VALUES[below(VALUES.length)];
@@ -240,19 +328,23 @@ const randomChain = (below: (bound: number) => number, depth: number, names: str
     )[kind - 9];
     return {
       rows: (rows as any)[call](other.rows, valueOf, valueOf, combine),
-      plain: (sources) => {
+      keyOf: kind > 10 ? keyOf : undefined,
+      plain: combined((sources) => {
         const others = [...other.plain(sources)].filter(([, row]) => textOf(row) !== null);
         const partnersOf = (row: Row) => others.filter(([, partner]) => textOf(partner) === textOf(row));
         return each((key, row) => resultsOf(key, row, partnersOf(row)))(sources);
-      },
+      }),
     };
   }
   return {
     rows: kind === 6 ? rows.join(other.rows, ({ g }) => g, combine) : rows.leftJoin(other.rows, ({ g }) => g, combine),
-    plain: each((key, row, sources) => {
-      const partner = other.plain(sources).get(row.g) ?? null;
-      return partner === null && kind === 6 ? [] : [[key, combine(row, partner)]];
-    }),
+    plain: combined(
+      each((key, row, sources) => {
+        const partner = other.plain(sources).get(other.keyOf?.(row.g) ?? row.g) ?? null;
+        return partner === null && kind === 6 ? [] : [[key, combine(row, partner)]];
+      }),
+    ),
+    keyOf,
   };
 };
 
@@ -306,7 +398,7 @@ const play = (seed: number): number => {
       mapOf(view, partition).set(key, made, { offset: asOffset(++writes), logTime });
     };
     for (let left = below(6); left > 0; left--) {
-      const row = { g: KEYS[below(KEYS.length)], n: below(60) - 20 };
+      const row = { g: TEXTS[below(TEXTS.length)], n: below(60) - 20 };
       const key = Buffer.from(KEYS[below(KEYS.length)]);
       const value = [null, 'not JSON'][below(8)];
       const ttlMs = below(3) === 0 ? 1 + below(8) : null;
@@ -450,7 +542,7 @@ const playRestarts = (seed: number): number => {
   for (let round = 1; round <= 30; round++) {
     const [from, logTime] = [log.length, asLogTime((now += below(4)))];
     for (let left = below(6); left > 0; left--) {
-      const row = JSON.stringify({ g: KEYS[below(KEYS.length)], n: below(60) - 20 });
+      const row = JSON.stringify({ g: TEXTS[below(TEXTS.length)], n: below(60) - 20 });
       const [value = row] = [null, 'not JSON'].slice(below(8));
       log.push({
         view: 'ab'[below(2)],
