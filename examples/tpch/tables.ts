@@ -1,17 +1,57 @@
 // Printed by `tideline declare`. Edit it as you like: a node stores only the columns that have a field.
-// Dates and times are ISO texts. A bigint, or a numeric of more than 15 digits, is a text, since a number could change it.
+// Amounts and counters are numbers, and times are Dates. Keys and foreign keys keep their texts, so that joins find their rows.
+// With onError: 'halt', a read of a view fails while a row of the topic is left out, for example because it no longer fits
+// its schema. Without that option, the view would answer without the row.
 
-import { groupKey, topic } from 'tideline/views';
+import { groupKey, topic, type DecimalText } from 'tideline/views';
 import { z } from 'zod';
 
+/** The error for a value that a field cannot hold. It says which schema to write instead. */
+export const pgRefusal = (holder: string, remedy: string) => ({
+  error: ({ input }: { input?: unknown }) =>
+    input === null
+      ? 'the column has null: add .nullable() to the field'
+      : holder + ' cannot hold ' + String(input).slice(0, 60) + ': declare the field as ' + remedy,
+});
+
 /**
- * A number. NaN and the infinities arrive as texts, because JSON lacks them. For the same reason no view can store or sum
- * them, so if your column has such values, test the field with Number.isFinite first.
+ * A number. An amount that a number would change is an error. In a numeric without a scale, a fraction of more than six
+ * places counts as an approximation, such as a third, and is rounded to about 15 digits.
+ * NaN and the infinities arrive as texts, because JSON lacks them. For the same reason no view can store or sum them, and
+ * only SQL takes NaN as the greatest number. So if your column has such values, test the field with Number.isFinite first.
  */
-export const pgNumber = z.union([
-  z.number(),
-  z.custom<number | string>((value) => /^(NaN|-?Infinity)$/.test(String(value))).transform(Number),
-]);
+export const pgNumber = z.union(
+  [
+    z.number(),
+    z
+      .unknown()
+      .refine((value) => value === 'NaN' || value === 'Infinity' || value === '-Infinity', { abort: true })
+      .transform(Number)
+      .meta({ type: 'number' }),
+  ],
+  pgRefusal('a number', 'pgDecimal, which is its text'),
+);
+
+/**
+ * A time as a Date, which drops the microseconds. A date is its midnight in UTC, and a timestamp without a zone is taken
+ * as UTC, so read them with getUTCFullYear and the like. Infinity and the years outside of 1 to 9999 are errors.
+ * Compare two of them with <, or by getTime(): === asks whether they are the same object.
+ */
+export const pgDate = z
+  .unknown()
+  .refine(
+    (value) => value instanceof Date || (typeof value === 'string' && /^\d{4}-\d\d-\d\d(T|$)/.test(value)),
+    pgRefusal('a Date', 'z.string()'),
+  )
+  .meta({ type: 'string' })
+  .pipe(z.coerce.date());
+
+/**
+ * A bigint or a numeric as its text, which keeps every digit. Keys and foreign keys have this form.
+ * As texts, '9' is greater than '10', and '1' + '2' is '12'. So write Number(a.id) < Number(b.id), and give min, max and
+ * top { numeric: true }. The orderBy of find goes by the text too, so sort by a field that has Number(id).
+ */
+export const pgDecimal: z.ZodType<DecimalText, string> = z.string();
 
 // The key is c_custkey.
 export const customer = topic('customer', {
@@ -26,6 +66,7 @@ export const customer = topic('customer', {
     c_comment: z.string(),
   }),
   postgres: { table: 'customer' },
+  onError: 'halt',
 });
 
 // The foreign keys, as in table(customer).join(table(nation), customerTo.nation, …).
@@ -46,14 +87,15 @@ export const lineitem = topic('lineitem', {
     l_tax: pgNumber, // numeric(12,2)
     l_returnflag: z.string(),
     l_linestatus: z.string(),
-    l_shipdate: z.string(), // date
-    l_commitdate: z.string(), // date
-    l_receiptdate: z.string(), // date
+    l_shipdate: pgDate, // date
+    l_commitdate: pgDate, // date
+    l_receiptdate: pgDate, // date
     l_shipinstruct: z.string(),
     l_shipmode: z.string(),
     l_comment: z.string(),
   }),
   postgres: { table: 'lineitem' },
+  onError: 'halt',
 });
 
 // The foreign keys, as in table(lineitem).join(table(orders), lineitemTo.orders, …).
@@ -74,6 +116,7 @@ export const nation = topic('nation', {
     n_comment: z.string(),
   }),
   postgres: { table: 'nation' },
+  onError: 'halt',
 });
 
 // The foreign keys, as in table(nation).join(table(region), nationTo.region, …).
@@ -88,13 +131,14 @@ export const orders = topic('orders', {
     o_custkey: z.int(),
     o_orderstatus: z.string(),
     o_totalprice: pgNumber, // numeric(12,2)
-    o_orderdate: z.string(), // date
+    o_orderdate: pgDate, // date
     o_orderpriority: z.string(),
     o_clerk: z.string(),
     o_shippriority: z.int(),
     o_comment: z.string(),
   }),
   postgres: { table: 'orders' },
+  onError: 'halt',
 });
 
 // The foreign keys, as in table(orders).join(table(customer), ordersTo.customer, …).
@@ -116,6 +160,7 @@ export const part = topic('part', {
     p_comment: z.string(),
   }),
   postgres: { table: 'part' },
+  onError: 'halt',
 });
 
 // The key is ps_partkey/ps_suppkey.
@@ -128,6 +173,7 @@ export const partsupp = topic('partsupp', {
     ps_comment: z.string(),
   }),
   postgres: { table: 'partsupp' },
+  onError: 'halt',
 });
 
 // The foreign keys, as in table(partsupp).join(table(part), partsuppTo.part, …).
@@ -144,6 +190,7 @@ export const region = topic('region', {
     r_comment: z.string(),
   }),
   postgres: { table: 'region' },
+  onError: 'halt',
 });
 
 // The key is s_suppkey.
@@ -158,6 +205,7 @@ export const supplier = topic('supplier', {
     s_comment: z.string(),
   }),
   postgres: { table: 'supplier' },
+  onError: 'halt',
 });
 
 // The foreign keys, as in table(supplier).join(table(nation), supplierTo.nation, …).

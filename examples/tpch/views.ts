@@ -20,14 +20,15 @@ const saleOf = (line: Line) => {
 };
 const sales = lines.map(saleOf);
 
-// Dates are ISO texts, which compare in the order of time.
-const isWithin = (date: string, from: string, before: string) => date >= from && date < before;
-const yearOf = (date: string) => Number(date.slice(0, 4));
+const isWithin = (date: Date, from: string, before: string) => date >= new Date(from) && date < new Date(before);
 const isBetween = (value: number, least: number, most: number) => value >= least && value <= most;
 
 const ordersWithin = (from: string, before: string) =>
   table(orders).filter((o) => isWithin(o.o_orderdate, from, before));
 const shippedWithin = (from: string, before: string) => lines.filter((l) => isWithin(l.l_shipdate, from, before));
+
+// A subquery with one value is an aggregate without groups, whose key is `all`.
+const all = () => 'all';
 
 const nations = table(nation);
 const nationsNamed = (...names: string[]) => nations.filter((n) => names.includes(n.n_name));
@@ -40,7 +41,7 @@ const customersOf = (places: typeof nations) =>
 
 /** Pricing summary report. */
 export const q1 = lines
-  .filter((l) => l.l_shipdate <= '1998-09-02')
+  .filter((l) => l.l_shipdate <= new Date('1998-09-02'))
   .groupBy(({ l_returnflag, l_linestatus }) => ({ l_returnflag, l_linestatus }))
   .aggregate({
     sum_qty: sum((l) => l.l_quantity, CENTS),
@@ -90,30 +91,26 @@ export const q2 = asianOffers
   })
   .view({ name: 'q2', version: 1 });
 
-const earlyOrders = table(orders).filter((o) => o.o_orderdate < '1995-03-15');
+const earlyOrders = table(orders).filter((o) => o.o_orderdate < new Date('1995-03-15'));
 const builders = table(customer).filter((c) => c.c_mktsegment === 'BUILDING');
 
 /** Shipping priority. */
 export const q3 = lines
-  .filter((l) => l.l_shipdate > '1995-03-15')
+  .filter((l) => l.l_shipdate > new Date('1995-03-15'))
   .map(saleOf)
   .join(earlyOrders, lineitemTo.orders, (l, o) => ({ ...l, ...o }))
   .whereExists(builders, ordersTo.customer)
   .groupBy(({ l_orderkey, o_orderdate, o_shippriority }) => ({ l_orderkey, o_orderdate, o_shippriority }))
   .aggregate({ revenue: sum((l) => l.revenue, PRODUCT) })
   .aggregate({ top: top(10, [(row) => row.revenue, asc((row) => row.o_orderdate), asc((row) => row.l_orderkey)]) })
-  .view({ name: 'q3', version: 1 });
+  .view({ name: 'q3', version: 2 });
 
 const isLate = (line: Line) => line.l_receiptdate > line.l_commitdate;
 const lateLines = lines.filter(isLate).map(({ l_orderkey, l_suppkey }) => ({ l_orderkey, l_suppkey }));
 
 /** Order priority checking. */
 export const q4 = ordersWithin('1993-07-01', '1993-10-01')
-  .whereExists(
-    lateLines,
-    (o) => o.o_orderkey,
-    (l) => l.l_orderkey,
-  )
+  .whereExists(lateLines, (o) => o.o_orderkey, lineitemTo.orders)
   .groupBy(({ o_orderpriority }) => ({ o_orderpriority }))
   .aggregate({ order_count: count() })
   .view({ name: 'q4', version: 1 });
@@ -139,7 +136,7 @@ const neighbors = nationsNamed('FRANCE', 'GERMANY');
 
 /** Volume shipping. */
 export const q7 = shippedWithin('1995-01-01', '1997-01-01')
-  .map((l) => ({ ...saleOf(l), l_year: yearOf(l.l_shipdate) }))
+  .map((l) => ({ ...saleOf(l), l_year: l.l_shipdate.getUTCFullYear() }))
   .join(suppliersOf(neighbors), lineitemTo.supplier, (l, s) => ({ ...l, supp_nation: s.n_name }))
   .join(table(orders), lineitemTo.orders, (l, { o_custkey }) => ({ ...l, o_custkey }))
   .join(customersOf(neighbors), ordersTo.customer, (l, c) => ({ ...l, cust_nation: c.n_name }))
@@ -156,7 +153,7 @@ export const q8 = sales
   .join(ordersWithin('1995-01-01', '1997-01-01'), lineitemTo.orders, (l, o) => ({ ...l, ...o }))
   .whereExists(customersOf(nationsIn('AMERICA')), ordersTo.customer)
   .join(suppliersOf(nations), lineitemTo.supplier, (l, { n_name }) => ({ ...l, n_name }))
-  .groupBy((l) => ({ o_year: yearOf(l.o_orderdate) }))
+  .groupBy((l) => ({ o_year: l.o_orderdate.getUTCFullYear() }))
   .aggregate({
     national: sum((l) => (l.n_name === 'UNITED STATES' ? l.revenue : 0), PRODUCT),
     total: sum((l) => l.revenue, PRODUCT),
@@ -171,7 +168,7 @@ export const q9 = sales
   .whereExists(greenParts, lineitemTo.part)
   .join(table(partsupp), lineitemTo.partsupp, (l, ps) => ({ ...l, cost: ps.ps_supplycost * l.l_quantity }))
   .join(suppliersOf(nations), lineitemTo.supplier, (l, { n_name }) => ({ ...l, n_name }))
-  .join(table(orders), lineitemTo.orders, (l, o) => ({ ...l, o_year: yearOf(o.o_orderdate) }))
+  .join(table(orders), lineitemTo.orders, (l, o) => ({ ...l, o_year: o.o_orderdate.getUTCFullYear() }))
   .groupBy(({ n_name, o_year }) => ({ nation: n_name, o_year }))
   .aggregate({ sum_profit: sum((l) => l.revenue - l.cost, PRODUCT) })
   .view({ name: 'q9', version: 1 });
@@ -196,13 +193,9 @@ const germanStock = table(partsupp)
   .aggregate({ value: sum((ps) => ps.ps_supplycost * ps.ps_availqty, CENTS) });
 const wholeStock = germanStock.aggregate({ total: sum((stock) => stock.value, CENTS) });
 
-/** Important stock identification. A subquery with one value is an aggregate without groups, whose key is `all`. */
+/** Important stock identification. */
 export const q11 = germanStock
-  .join(
-    wholeStock,
-    () => 'all',
-    (stock, { total }) => ({ stock, total }),
-  )
+  .join(wholeStock, all, (stock, { total }) => ({ stock, total }))
   .filter(({ stock, total }) => 1000 * stock.value > total)
   .map(({ stock }) => stock)
   .view({ name: 'q11', version: 1 });
@@ -219,18 +212,14 @@ export const q12 = lines
   .aggregate({ high_line_count: sum((l) => (l.isHigh ? 1 : 0)), low_line_count: sum((l) => (l.isHigh ? 0 : 1)) })
   .view({ name: 'q12', version: 1 });
 
-const ordinaryOrders = table(orders)
-  .filter((o) => !/special.*requests/s.test(o.o_comment))
-  .groupBy(({ o_custkey }) => ({ o_custkey }))
-  .aggregate({ orders: count() });
+const ordinaryOrders = table(orders).filter((o) => !/special.*requests/s.test(o.o_comment));
+const custkeyOf = (c: { c_custkey: number }) => c.c_custkey;
 
 /** Customer distribution. */
 export const q13 = table(customer)
-  .leftJoin(
-    ordinaryOrders,
-    (c) => c.c_custkey,
-    (_, counted) => ({ c_count: counted?.orders ?? 0 }),
-  )
+  .leftJoinMany(ordinaryOrders, custkeyOf, ordersTo.customer, ({ c_custkey }, o) => ({ c_custkey, id: o?.o_orderkey }))
+  .groupBy(({ c_custkey }) => ({ c_custkey }))
+  .aggregate({ c_count: count((row) => row.id) })
   .groupBy(({ c_count }) => ({ c_count }))
   .aggregate({ custdist: count() })
   .view({ name: 'q13', version: 1 });
@@ -286,11 +275,7 @@ const usualQuantities = packageLines
 
 /** Small-quantity-order revenue. It multiplies by 5, since 0.2 is inexact as a number and a quantity can equal the bound. */
 export const q17 = packageLines
-  .join(
-    usualQuantities,
-    (l) => l.l_partkey,
-    (l, { usual }) => ({ ...l, usual }),
-  )
+  .join(usualQuantities, lineitemTo.part, (l, { usual }) => ({ ...l, usual }))
   .filter((l) => 5 * l.l_quantity < l.usual)
   .aggregate({ total: sum((l) => l.l_extendedprice, CENTS) })
   .map(({ total }) => ({ avg_yearly: total / 7 }))
@@ -317,7 +302,7 @@ export const q18 = lines
   .aggregate({
     top: top(100, [(row) => row.o_totalprice, asc((row) => row.o_orderdate), asc((row) => row.o_orderkey)]),
   })
-  .view({ name: 'q18', version: 1 });
+  .view({ name: 'q18', version: 2 });
 
 const OFFERS = [
   { brand: 'Brand#24', containers: ['SM CASE', 'SM BOX', 'SM PACK', 'SM PKG'], sizeMax: 5, quantityMin: 3 },
@@ -352,11 +337,7 @@ const excessStock = shippedWithin('1994-01-01', '1995-01-01')
 
 /** Potential part promotion. */
 export const q20 = suppliersOf(nationsNamed('UNITED STATES'))
-  .whereExists(
-    excessStock,
-    (s) => s.s_suppkey,
-    (ps) => ps.ps_suppkey,
-  )
+  .whereExists(excessStock, (s) => s.s_suppkey, partsuppTo.supplier)
   .map(({ s_name, s_address }) => ({ s_name, s_address }))
   .view({ name: 'q20', version: 1 });
 
@@ -383,16 +364,8 @@ const usualBalance = prospects.filter((c) => c.c_acctbal > 0).aggregate({ usual:
 
 /** Global sales opportunity. */
 export const q22 = prospects
-  .whereNotExists(
-    table(orders),
-    (c) => c.c_custkey,
-    (o) => o.o_custkey,
-  )
-  .join(
-    usualBalance,
-    () => 'all',
-    (c, { usual }) => ({ ...c, usual }),
-  )
+  .whereNotExists(table(orders), custkeyOf, ordersTo.customer)
+  .join(usualBalance, all, (c, { usual }) => ({ ...c, usual }))
   .filter((c) => c.c_acctbal > c.usual)
   .groupBy(({ cntrycode }) => ({ cntrycode }))
   .aggregate({ numcust: count(), totacctbal: sum((c) => c.c_acctbal, CENTS) })

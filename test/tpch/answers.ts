@@ -54,9 +54,9 @@ export const untilReadable = async (client: TidelineClient): Promise<void> => {
     await untilTrue(`an answer of ${name}`, () => isReadable(name), BUILD_MS_MAX);
 };
 
-/** Gives 1.5, '1.50' and '1.5000' the same text. */
+/** Gives 1.5, '1.50' and '1.5000' the same text, and likewise a date and its midnight. */
 const textOf = (value: unknown): string =>
-  /^-?\d+\.\d+$/.test(String(value)) ? String(value).replace(/\.?0+$/, '') : String(value);
+  String(value).replace(/^-?\d+\.\d+$/.test(String(value)) ? /\.?0+$/ : /T00:00:00\.000Z$/, '');
 
 const exactPartOf = (row: Row): string =>
   JSON.stringify(Object.entries(row).filter(([field]) => !QUOTIENTS.includes(field)));
