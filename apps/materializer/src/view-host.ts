@@ -233,6 +233,7 @@ export class ViewHost implements VersionHost, ViewCopies {
             hosts,
             reader,
             fullHosts,
+            views,
             streams: () => this.streams,
           })
         : null);

@@ -7,8 +7,8 @@ import {
   logTimeNow,
   type Clock,
 } from '#kernel';
-import { abilitiesOf, QuietBarriers, TopicMap, readPointOf, type CommandLog, type LogTopic } from '#command-log';
-import type { ReadPoint, ViewQuery } from '#views';
+import { abilitiesOf, QuietBarriers, TopicMap, readPointOf, type CommandLog } from '#command-log';
+import { haltOf, type ReadPoint, type ViewQuery } from '#views';
 import { maxLagMsOf, type Consistency } from './consistency.js';
 import type { ViewTopic } from './view-directory.js';
 
@@ -145,7 +145,7 @@ export class ReadPoints {
 
   private readonly renewing = new Set<string>();
 
-  private renew(topic: LogTopic, partition: number): void {
+  private renew(topic: ViewTopic, partition: number): void {
     const key = `${topic.name}/${partition}`;
     if (this.renewing.has(key)) return;
     this.renewing.add(key);
@@ -158,15 +158,19 @@ export class ReadPoints {
     return readPointOf(await this.parts.log.barrier({ topic, partition }, { timeoutMs: this.remainingMs(deadlineMs) }));
   }
 
-  /** Resolves when a bound topic has every change that its source had committed before the call. */
-  async drainIntake(topic: string, deadlineMs: number): Promise<void> {
+  /**
+   * Resolves when a bound topic has every change that its source had committed before the call.
+   * @throws (rejects) TidelineError `view-halted` if the topic lacks rows of its table, and the view has `onError: 'halt'`
+   */
+  async drainIntake(topic: string, deadlineMs: number, view = topic): Promise<void> {
     const timeoutMs = this.remainingMs(deadlineMs);
-    await this.parts.views.drainIntake!({ topic, timeoutMs, isForwarded: false });
+    const { lack } = await this.parts.views.drainIntake!({ topic, timeoutMs, isForwarded: false });
+    if (lack?.halted.includes(view) === true) throw haltOf(view, lack.reason);
   }
 
-  private async barrier(topic: LogTopic, partition: number, deadlineMs: number): Promise<ReadPoint> {
+  private async barrier(topic: ViewTopic, partition: number, deadlineMs: number): Promise<ReadPoint> {
     const askedMs = this.parts.time.clock.monotonicMs();
-    if (abilitiesOf(topic).needsDrain) await this.drainIntake(topic.name, deadlineMs);
+    if (abilitiesOf(topic).needsDrain) await this.drainIntake(topic.name, deadlineMs, topic.computedView);
     const barrier = await this.quiet.pointOf(topic, partition, () => this.remainingMs(deadlineMs));
     let ofTopic = this.barriers.get(topic.id);
     if (!ofTopic) this.barriers.set(topic.id, (ofTopic = []));

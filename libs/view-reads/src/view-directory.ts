@@ -25,6 +25,8 @@ const PAUSE = { minMs: 1, maxMs: 200 };
 export interface ViewTopic extends LogTopic {
   /** Present for a projection or a derived view; see placement.ts. */
   readonly placement?: string;
+  /** The name of the projection or derived view; absent for the topic's own view. */
+  readonly computedView?: string;
   /** `hasOneSource` is true if the view reads a single partition of a single source. */
   readonly derived?: { readonly hasOneSource: boolean };
 }
@@ -151,7 +153,11 @@ export class ViewDirectory {
   private readableOf(description: ProjectionDescription, source: LogTopic): ReadableView {
     let readable = this.readables.get(description);
     if (readable?.source !== source) {
-      readable = { view: description.view, topic: viewTopicOf(description, source), source };
+      readable = {
+        view: description.view,
+        topic: { ...viewTopicOf(description, source), computedView: description.view },
+        source,
+      };
       this.readables.set(description, readable);
     }
     return readable;
@@ -174,7 +180,11 @@ export class ViewDirectory {
     const inputs = own.topic.derived ? (description?.derived?.sources ?? []) : [];
     const events = inputs.filter(({ kind }) => kind === 'events');
     const hidden = await Promise.all(
-      events.map(async ({ view, topic }) => ({ view, topic: await this.find(topic), sources: [topic] })),
+      events.map(async ({ view, topic }) => ({
+        view,
+        topic: { ...(await this.find(topic)), computedView: view },
+        sources: [topic],
+      })),
     );
     const sources = description === undefined ? [own.topic.name] : sourcesOf(description);
     return [...hidden, { ...own, sources }].flatMap((each) =>

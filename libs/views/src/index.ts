@@ -46,7 +46,7 @@ export { type DiscardCommand, discardIn, encodeDiscard, nextRemedy } from './pro
 export { REPLAY_TYPE, encodeReplay, type ReplayCommand } from './projection/replay-command.js';
 export type { SortFunction } from './projection/sorted-range.js';
 export { type ViewEvent } from './projection/view-event.js';
-export { Dataflow, OPERATOR_ROWS_MAX, type DataflowLayout } from './derived/dataflow.js';
+export { Dataflow, OPERATOR_ROWS_MAX, type DataflowLayout, type Publication } from './derived/dataflow.js';
 export * from './derived/aggregate-calls.js';
 export { round } from './derived/round.js';
 export { groupKey } from './derived/grouping.js';
@@ -94,6 +94,7 @@ export {
   buildRefusal,
   isBuildRefusal,
   endsLiveQuery,
+  haltOf,
   isLasting,
   isRejection,
   lastingRefusal,
@@ -115,7 +116,7 @@ export * from './topics/constraint-audit.js';
 export * from './topics/constraints.js';
 export * from './topics/deletion-query.js';
 export * from './topics/followed-topics.js';
-export { TableFilter, type FilterProblem } from './topics/table-filter.js';
+export { FILTER_THROWS, ROW_IS_UNFIT, TableFilter, type FilterProblem } from './topics/table-filter.js';
 export * from './topics/outlet-topics.js';
 export { HashSet, hashOf } from './topics/hash-set.js';
 export type { PostgresBinding, PostgresEvents, PostgresRows } from './topics/postgres-binding.js';

@@ -21,3 +21,7 @@ export const buildRefusal = (message: string): TidelineError =>
   new TidelineError('not-ready', message, { details: { building: true } });
 
 export const isBuildRefusal = ({ details }: TidelineError): boolean => details['building'] === true;
+
+/** The refusal of a view that has halted. It lasts until somebody mends the cause. */
+export const haltOf = (view: string, reason: string): TidelineError =>
+  new TidelineError('view-halted', `view ${view} has halted: ${reason}`, { details: { view } });

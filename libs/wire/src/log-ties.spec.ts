@@ -3,7 +3,7 @@ import { asGroupId, asLogTime, asOffset, asTerm } from '#kernel';
 import { encodeBookmarkedBatch } from './bookmark.js';
 import { LogTies } from './log-ties.js';
 import { batchLastOffset, encodeBatch, stampBatch } from './record-batch-v1.js';
-import { POSTGRES_WRITER, UNSEALED_RANK, encodeFirstCopy, encodeSeal } from './seals.js';
+import { LACKING_RANK, POSTGRES_WRITER, UNSEALED_RANK, encodeFirstCopy, encodeSeal } from './seals.js';
 import { SampleProducer, roundMarker, sampleRound } from './testing/transaction-samples.js';
 import { batchMarker } from './transaction-batches.js';
 
@@ -86,6 +86,15 @@ test('only the flag in the bookmark unseals a partition, so the logs of 0.5.0 ho
   expect(apply(encodeFirstCopy(to(UNSEALED_RANK)), batchAt(UNSEALED_RANK + 12)).state).toBe('first-copy');
   expect(apply(encodeSeal([need(3)], to(12)))).toEqual({ state: 'between', needs: [need(3)] });
   expect(apply(batchAt(UNSEALED_RANK + 14)).state).toBe('unsealed');
+});
+
+test('a seal says whether the topic lacks rows, until the next seal and across a snapshot', () => {
+  const { apply, restart } = follow();
+  const sealAt = (rank: number) => encodeSeal([], { sequence: 2, time: 1, rank });
+  expect(apply(sealAt(LACKING_RANK + 12))).toEqual({ state: 'between', needs: [], lacksRows: true });
+  const restarted = restart();
+  expect(restarted.apply().lacksRows).toBe(true);
+  expect(restarted.apply(sealAt(14))).toEqual({ state: 'between', needs: [] });
 });
 
 test('a snapshot keeps the needs, and keeps what is open only for its own offset and partition', () => {

@@ -10,6 +10,9 @@
  *
  *     6  seal         needs (needs.ts): the ends of the bound partitions that have changed since this partition's last seal
  *     7  first copy   nothing more. The table has never been copied, so no earlier position was a state of the database either
+ *
+ * From level 9 on, the rank also has `LACKING_RANK` added while the topic lacks rows that the intake has left out. Views take that flag from
+ * each seal, so one with `onError: 'halt'` halts at exactly the state that lacks a row, on every host.
  */
 import { ByteReader, ByteWriter, type Needs } from '#kernel';
 import { batchBookmark, batchHasBookmark, batchWriter, type Bookmark } from './bookmark.js';
@@ -19,8 +22,11 @@ import { StreamForm, encodeStreamBatch, streamFormAt } from './stream-batches.js
 
 /** A bound topic has no other writer with a low number, and no partition has this group. */
 export const POSTGRES_WRITER = 0;
-/** The intake's own ranks are twice a position in PostgreSQL's log, which reaches 2^51 only after two petabytes. */
+/** The intake's own ranks are twice a position in PostgreSQL's log, which reaches 2^50 only after a petabyte. */
+export const LACKING_RANK = 2 ** 51;
 export const UNSEALED_RANK = 2 ** 52;
+
+export const isLackingRank = (rank: number): boolean => rank % UNSEALED_RANK >= LACKING_RANK;
 
 export const encodeSeal = (needs: Needs, to: Bookmark): Buffer =>
   encodeStreamBatch(writeNeeds(new ByteWriter(64).u8(StreamForm.Seal), needs).finish(), POSTGRES_WRITER, to);
@@ -34,9 +40,9 @@ export const batchIsFirstCopy = (batch: Uint8Array): boolean => streamFormAt(bat
 export const needsOfSeal = (batch: Uint8Array): Needs | null =>
   streamFormAt(batch) === StreamForm.Seal ? readNeeds(new ByteReader(batchControlPayload(batch).subarray(1))) : null;
 
-/** Returns the rank, without the flag, of a batch that leaves its partition unsealed, and null for any other batch. */
+/** Returns the rank, without the flags, of a batch that leaves its partition unsealed, and null for any other batch. */
 export const unsealedRankOf = (batch: Uint8Array): number | null => {
   if (!batchHasBookmark(batch) || batchWriter(batch) !== POSTGRES_WRITER) return null;
   const { rank } = batchBookmark(batch);
-  return rank < UNSEALED_RANK ? null : rank - UNSEALED_RANK;
+  return rank < UNSEALED_RANK ? null : rank % LACKING_RANK;
 };

@@ -12,6 +12,7 @@ import {
 } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
 import {
+  haltOf,
   lastingRefusal,
   firstTopicOf,
   topicOfSource,
@@ -27,14 +28,7 @@ import type { DrainRequest, ParkedEvent, PartitionPlace } from '#wire';
 import { REPLACED } from '../partition/hosted-partition.js';
 import { ServedVersions } from '../partition/served-versions.js';
 import { assertCount } from '../reads/readable.js';
-import {
-  RunningView,
-  haltOf,
-  placementIdOf,
-  type Placement,
-  type RunningViewHost,
-  type ShownRows,
-} from './running-view.js';
+import { RunningView, placementIdOf, type Placement, type RunningViewHost, type ShownRows } from './running-view.js';
 import { HERE } from './source-hosts.js';
 import { assertVersion } from '../partition/served-view.js';
 import type {

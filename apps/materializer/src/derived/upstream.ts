@@ -1,6 +1,7 @@
 import { abilitiesOf, viewOffsetOf, type LogTopic } from '#command-log';
 import { LEVEL_OF, NO_OFFSET, TidelineError, newCountIn, pause, retryDelayMs, toTidelineError } from '#kernel';
 import {
+  haltOf,
   isLasting,
   topicOfSource,
   type DerivedPlan,
@@ -30,6 +31,8 @@ export interface LocalWriters extends Pick<IntakeCalls, 'drainIntake'> {
 interface Run {
   deadlineMs: number;
   readonly topics: Map<string, Promise<unknown>>;
+  /** The intake's report for each drained topic that lacks rows of its table. */
+  readonly lacks: Map<string, string>;
 }
 
 /**
@@ -59,8 +62,12 @@ export class Upstream {
     topics.push(...this.local.writers.topicsOfStatesIn(name));
     if (topics.every((topic) => this.writersOf(topic).length === 0 && !this.isBound(topic))) return read(timeoutMs);
     const deadlineMs = this.parts.clock.monotonicMs() + timeoutMs;
-    const answer = this.drain(topics, timeoutMs).then(
-      () => read(this.leftMs({ deadlineMs })),
+    const answer = this.drainAll(topics, timeoutMs).then(
+      ({ lacks }) => {
+        // The view halts by itself, but only the intake can name the rows.
+        for (const [topic, reason] of lacks) if (plans[0].haltingTopics.has(topic)) throw haltOf(name, reason);
+        return read(this.leftMs({ deadlineMs }));
+      },
       (thrown: unknown) => {
         const { code, message, details } = toTidelineError(thrown);
         throw new TidelineError(code, `view ${name} cannot have all writes: ${message}`, { cause: thrown, details });
@@ -71,15 +78,20 @@ export class Upstream {
 
   /** Resolves when these topics have the records that follow from every write which was acknowledged before the call. */
   async drain(topics: readonly string[], timeoutMs: number): Promise<void> {
+    await this.drainAll(topics, timeoutMs);
+  }
+
+  private async drainAll(topics: readonly string[], timeoutMs: number): Promise<Run> {
     const { clock, scheduler } = this.parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const { run, begun } = (this.next ??= {
-      run: { deadlineMs, topics: new Map() },
+      run: { deadlineMs, topics: new Map(), lacks: new Map() },
       begun: new Promise<void>((resolve) => scheduler.defer(() => resolve(void (this.next = null)))),
     });
     run.deadlineMs = Math.max(run.deadlineMs, deadlineMs);
     await begun;
     await Promise.all(topics.map((topic) => this.drainTopic(topic, run)));
+    return run;
   }
 
   /** Hosts of 0.3.0 cannot be asked, so a read that depends on no stream waits for publishers only once there are none. */
@@ -100,10 +112,15 @@ export class Upstream {
     const drained =
       run.topics.get(topic) ??
       (this.isBound(topic)
-        ? this.local.drainIntake({ topic, timeoutMs: this.leftMs(run), isForwarded: false })
+        ? this.drainIntake(topic, run)
         : Promise.all(this.writersOf(topic).map((writer) => this.drainWriter(writer, run))));
     run.topics.set(topic, drained);
     return drained;
+  }
+
+  private async drainIntake(topic: string, run: Run): Promise<void> {
+    const { lack } = await this.local.drainIntake({ topic, timeoutMs: this.leftMs(run), isForwarded: false });
+    if (lack !== undefined) run.lacks.set(topic, lack.reason);
   }
 
   private async drainWriter(writer: TopicWriter, run: Run): Promise<void> {

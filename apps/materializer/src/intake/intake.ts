@@ -21,7 +21,7 @@ import { runnerOf } from './intake-runner.js';
 import { KafkaIntake, type KafkaIntakeOptions } from './kafka/kafka-intake.js';
 import { KafkaWrites } from './kafka/kafka-writes.js';
 import type { TopicRunParts } from './kafka/topic-run.js';
-import { PostgresIntake } from './postgres/postgres-intake.js';
+import { PostgresIntake, type PostgresIntakeParts } from './postgres/postgres-intake.js';
 import { copyingText } from './postgres/run-topic.js';
 import type { TopicFollower } from './topic-follower.js';
 
@@ -59,7 +59,9 @@ export class Intake {
   private readonly postgres: PostgresIntake | null;
   private readonly subscription = new Subscription();
 
-  constructor(private readonly parts: IntakeOptions & Omit<TopicRunParts, 'source'>) {
+  constructor(
+    private readonly parts: IntakeOptions & Omit<TopicRunParts, 'source'> & Pick<PostgresIntakeParts, 'views'>,
+  ) {
     const { source, kafka } = parts;
     this.postgres = source && new PostgresIntake({ ...parts, source, say: (line) => parts.logger.log(line) });
     this.kafka = kafka && new KafkaIntake({ ...parts, ...kafka });

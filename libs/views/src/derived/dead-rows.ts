@@ -16,6 +16,7 @@ const LETTER_BYTES = 320;
 const OVERRUNS_MAX = 10;
 /** The mistakes that have shaped the rows, and so hold for as long as those are kept. */
 const LASTING_MISTAKES: readonly MistakeKind[] = ['lost', 'changed', 'clock'];
+const USUAL_REMEDY = 'Correct or delete that row, or deploy code that mends this';
 
 interface DeadRow {
   /** The letter's place in the listing: a hash of its step and key. */
@@ -46,14 +47,17 @@ const bytesOf = ({ key, value, error }: DeadRow): number =>
 export class DeadRows {
   bytes = 0;
   /**
-   * Names a row of a view with `onError: 'halt'`, or one whose call was stopped; null if there is none. It changes only with `publish`, since
-   * a function may fail on the half of a transaction, and work on the whole.
+   * Names a row of a view with `onError: 'halt'`, one whose call was stopped, or a source that lacks rows; null if there is none. It changes
+   * only with `publish`, since a function may fail on the half of a transaction, and work on the whole.
    */
   haltReason: string | null = null;
+  /** Whether any step has `onError: 'halt'`. */
+  canHalt = false;
   /** A dead row's name is made of the hex digits of the offset, the step's number and the key. */
   private readonly letters = new LargeMap<DeadRow>();
   readonly order = new SortedBytes();
-  private readonly halting = new Set<DeadRow>();
+  /** The letters that halt the view, each with its remedy. */
+  private readonly halting = new Map<DeadRow, string>();
   /** The names of the letters that have come since the last publication. Their rows may be from the half of a transaction. */
   private unpublished = new LargeMap<true>();
   /** Whether the view's state comes from a cache file. A drift may then be due to the file, and proves no impure function. */
@@ -77,16 +81,20 @@ export class DeadRows {
     return this.letters.size;
   }
 
-  /** Must be called when the view's rows have all changes, and those divide no transaction. */
-  publish(): void {
+  /** Must be called when the view's rows have all changes, and those divide no transaction. `lack` is a reason to halt that a source has. */
+  publish(lack: string | null = null): void {
     if (this.unpublished.size > 0) this.unpublished = new LargeMap();
-    const letter = this.halting.values().next().value;
-    const advice = letter?.isOverrun === true ? '. Correct or delete that row, or deploy code that mends this' : '';
-    this.haltReason = letter === undefined ? null : this.textOf(letter) + advice;
+    this.haltReason = lack ?? this.nextHaltReason;
+  }
+
+  /** The reason for which the rows that have failed so far would halt the view, or null. */
+  get nextHaltReason(): string | null {
+    for (const [letter, remedy] of this.halting) return `${this.textOf(letter)}. ${remedy}`;
+    return null;
   }
 
   get hasOverrun(): boolean {
-    for (const { isOverrun } of this.halting) if (isOverrun) return true;
+    for (const { isOverrun } of this.halting.keys()) if (isOverrun) return true;
     return false;
   }
 
@@ -103,13 +111,14 @@ export class DeadRows {
 
   /** Returns the part of the list that one step of a chain keeps up to date. */
   ofStep(step: FailingStep): StepFailures {
+    this.canHalt ||= step.halts;
     this.steps.push(new StepFailures(this, { number: this.steps.length, ...step }));
     return this.steps.at(-1)!;
   }
 
   /** A mistake is stored without its key, which may be erased later. @throws Unstorable */
   *freeze(state: FrozenState): Work {
-    if (this.halting.size > 0) throw new Unstorable('it has halted');
+    if (this.halting.size > 0 || this.haltReason !== null) throw new Unstorable('it has halted');
     const mistakes = [...this.boundary.mistakes].filter(([kind]) => LASTING_MISTAKES.includes(kind));
     state.value(mistakes.map(([kind, { message, place }]) => [kind, { message, place, key: null }]));
     for (const { ids } of this.steps) yield* state.list(ids, ([, id], values) => values.push(id, this.letters.get(id)));
@@ -131,11 +140,11 @@ export class DeadRows {
     this.publish();
   }
 
-  add(id: string, letter: DeadRow): void {
+  add(id: string, letter: DeadRow, remedy = USUAL_REMEDY): void {
     this.letters.set(id, letter);
     this.unpublished.set(id, true);
     this.order.add(id);
-    if (letter.halts) this.halting.add(letter);
+    if (letter.halts) this.halting.set(letter, remedy);
     this.bytes += bytesOf(letter);
   }
 
@@ -194,6 +203,8 @@ export class Drift extends Error {}
 export class StepFailures {
   /** The name of each listed key's letter. */
   readonly ids = new LargeMap<string>();
+  /** The advice in the error of a view that halts for one of these rows. */
+  remedy = USUAL_REMEDY;
 
   constructor(
     private readonly list: DeadRows,
@@ -265,7 +276,7 @@ export class StepFailures {
       halts: halts || isOverrun,
     };
     this.ids.set(key, id);
-    this.list.add(id, letter);
+    this.list.add(id, letter, isOverrun ? USUAL_REMEDY : this.remedy);
     if (overrun?.isFresh === true) this.list.countOverrun(letter);
   }
 

@@ -120,6 +120,8 @@ export class DerivedPlan {
   readonly id: string;
   readonly isPartitioned: boolean;
   readonly publishTo: string | null;
+  /** The topics that a view of the chain with `onError: 'halt'` reads. The plan's view halts while one of them lacks rows of its table. */
+  readonly haltingTopics = new Set<string>();
   private readonly visited = new Set<ChainStep>();
   /** The view, and then the derived views in its chain. */
   readonly parts: DerivedDefinition[] = [];
@@ -133,7 +135,9 @@ export class DerivedPlan {
     this.publishTo = definition.step.options.publishTo ?? null;
     this.visitView(definition.step, []);
     const needed = this.sources.flatMap(({ view, versionMin }) => (versionMin > 0 ? `${view}@${versionMin}` : []));
-    const inherits = this.parts.some(({ step }) => step.options.onError === undefined && this.halts(step));
+    const inherits = this.parts.some(
+      ({ step }) => step.options.onError === undefined && views.onErrorOf(step) === 'halt',
+    );
     this.id = [...this.parts.map(({ id }) => id), ...needed, ...(inherits ? ['halt'] : [])].join(' ');
     definition.result.boundary.sources = this.sourceNames;
   }
@@ -145,7 +149,7 @@ export class DerivedPlan {
 
   /** Whether a row that fails in this view of the chain halts the plan's view. */
   halts(view: ViewStep): boolean {
-    return this.views.onErrorOf(view) === 'halt';
+    return [this.definition.step, view].some((each) => this.views.onErrorOf(each) === 'halt');
   }
 
   /** Whether a topic that follows a table in PostgreSQL has a part in the step's rows. */
@@ -185,16 +189,17 @@ export class DerivedPlan {
       seen.add(step);
       if (step.kind === 'table') {
         const { view: source, versionMin = 0 } = step;
-        this.add({ view: source, topic: this.views.topicOf(source), partials: null, versionMin });
+        this.add({ view: source, topic: this.views.topicOf(source), partials: null, versionMin }, view);
       } else if (step.kind === 'aggregate' && eventsOf(step) !== null) {
         const partials = this.views.partialsOf(step, view);
-        this.add({ view: partials.id, topic: partials.topic, partials, versionMin: 0 });
+        this.add({ view: partials.id, topic: partials.topic, partials, versionMin: 0 }, view);
       } else for (const input of inputsOf(step)) visit(input);
     };
     visit(view.input);
   }
 
-  private add(source: PlannedSource): void {
+  private add(source: PlannedSource, reader: ViewStep): void {
+    if (this.halts(reader)) this.haltingTopics.add(topicOfSource(source));
     const at = this.sources.findIndex(({ view }) => view === source.view);
     if (at < 0) this.sources.push(source);
     else if (source.versionMin > this.sources[at].versionMin) this.sources[at] = source;

@@ -1,4 +1,6 @@
+import { confidential } from '#kernel';
 import { readList, type FrozenState, type Loading } from '#maps';
+import type { DeclaredTopic } from '../topics/topic.js';
 import type { StepFailures } from './dead-rows.js';
 import type { Sink, Work } from './operator.js';
 import { MAP_ENTRY_BYTES } from './rows.js';
@@ -8,6 +10,12 @@ export interface MendingListener {
   mended(key: string): void;
   allMended(): Work;
 }
+
+/** A database has accepted each row of its table, so the schema is the likelier one to be wrong. */
+const remedyOf = ({ name, postgres }: DeclaredTopic): string =>
+  postgres?.table === undefined
+    ? `Correct or delete that entry, or mend the schema of topic ${name}`
+    : `Mend the schema of topic ${name} so that it takes that row of table ${confidential([name], postgres.table)}, unless the row is wrong`;
 
 /**
  * The keys of the source rows that do not fit their topic's schema. The view leaves them out although nobody has deleted them, so
@@ -33,7 +41,8 @@ export class UnfitRows {
   }
 
   /** Returns a sink for the step that parses a table's rows, and lists those that do not fit in `failures`. */
-  sinkOf(failures: StepFailures): Sink {
+  sinkOf(failures: StepFailures, declared: DeclaredTopic): Sink {
+    failures.remedy = remedyOf(declared);
     const [keys, mended] = [new Set<string>(), new Set<string>()];
     this.steps.push({ keys, mended });
     return {

@@ -11,6 +11,10 @@ export interface FilterProblem {
   readonly stopsTopic: boolean;
 }
 
+/** The beginnings of the problems that leave out one row. */
+export const FILTER_THROWS = 'postgres.where has thrown';
+export const ROW_IS_UNFIT = 'a row does not fit the schema';
+
 const FAULTS = {
   clock: {
     message: 'postgres.where reads the clock',
@@ -61,7 +65,7 @@ export class TableFilter {
         const problem = `in ${fits ? 'postgres.where' : where}, ${text}. Deploy code that returns for every row, or raise --view-time-max`;
         this.fault = { problem, stopsTopic: true };
       }
-      const cause = fits ? 'postgres.where has thrown' : 'a row does not fit the schema';
+      const cause = fits ? FILTER_THROWS : ROW_IS_UNFIT;
       return this.fault ?? { problem: `${cause}: ${text}`, stopsTopic: false };
     } finally {
       boundary.mistakes.delete('clock');

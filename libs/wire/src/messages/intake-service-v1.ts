@@ -30,8 +30,14 @@ const drainRequest = joined(
 );
 export type IntakeDrainRequest = Decoded<typeof drainRequest>;
 
+/** The topic lacks rows of its table. `reason` names some with the remedy. `halted` has those of its map view and projections that halt for it. */
+const lack = message({ reason: text, halted: list(text) });
+
 /** `isDecoded`: the source has the topic's records in another form, such as Avro. `mark` names the batches that a held topic has. */
-const drainAnswer = joined(message({ isDecoded: bool }), optionalField(LEVEL_OF.liveMoments, 'mark', text));
+const drainAnswer = joined(
+  message({ isDecoded: bool }),
+  joined(optionalField(LEVEL_OF.liveMoments, 'mark', text), optionalField(LEVEL_OF.lackingRows, 'lack', lack)),
+);
 export type IntakeDrainAnswer = Decoded<typeof drainAnswer>;
 
 /** The caller is a stream that needs all records up to the time `wanted`. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as pause } from 'node:timers/promises';
 import { partitionOf, randomChance } from '#kernel';
-import { POSTGRES_WRITER, UNSEALED_RANK } from '#wire';
+import { LACKING_RANK, POSTGRES_WRITER } from '#wire';
 import { placeWithin } from '../../../../apps/materializer/src/intake/postgres/postgres-target.js';
 import type { RunResult } from '../../run.js';
 import { Delays } from '../delays.js';
@@ -83,7 +83,7 @@ const checkConfirmed = ({ shop, running }: Scene, confirmed: number): void => {
       bookmarks.length < running.length / 2 ||
       running.length === 0 ||
       bookmarks.some(
-        ({ rank, time }) => rank % UNSEALED_RANK > within || (rank % UNSEALED_RANK === within && time >= count()),
+        ({ rank, time }) => rank % LACKING_RANK > within || (rank % LACKING_RANK === within && time >= count()),
       );
     assert(isAppended, `the source is told to forget event ${n}, which ${topic} does not have`);
   }

@@ -499,13 +499,24 @@ export class ReadPath {
     }
     const deadlineMs = this.points.deadlineMs(request.timeoutMs);
     const pageOf = async ({ view, topic, partition }: DeadLetterPlace, after: Offset, limit: number) => {
-      const at = await this.points.pointOfAll(topic, partition, LINEARIZABLE, deadlineMs);
-      const asked = { view, partition, after, limit, isLate, timeoutMs: this.points.remainingMs(deadlineMs) };
-      return this.parts.views.parked({ ...asked, at }).catch((error: unknown) => {
-        // A halted view never reaches the barrier, but its list can still be read.
-        if (!isTidelineError(error, 'view-halted')) throw error;
-        return this.parts.views.parked({ ...asked, at: { offset: NO_OFFSET, time: null } });
-      });
+      const pageAt = (at: ReadPoint) =>
+        this.parts.views.parked({
+          view,
+          partition,
+          after,
+          limit,
+          isLate,
+          at,
+          timeoutMs: this.points.remainingMs(deadlineMs),
+        });
+      return this.points
+        .pointOfAll(topic, partition, LINEARIZABLE, deadlineMs)
+        .then(pageAt)
+        .catch((error: unknown) => {
+          // A halted view never reaches the barrier, but its list can still be read.
+          if (!isTidelineError(error, 'view-halted')) throw error;
+          return pageAt({ offset: NO_OFFSET, time: null });
+        });
     };
     const events: ListedDeadLetter[] = [];
     for (let number = request.after.partition; number < places.length; number++) {

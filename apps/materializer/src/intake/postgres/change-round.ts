@@ -56,8 +56,9 @@ export const appendRound = async (
         ? placeWithin(last)
         : placeBefore(position === unfinished ? position : position + 1, last.timestamp);
     const isLone = from === changes.length && position !== unfinished && [...batches.values()].flat().length === 1;
+    // A topic that has left a row out is unsealed first, or the lone batch of another topic would show its transaction without that row.
+    await Promise.all(Array.from(batches.keys(), (topic) => topic.saveLosses()));
     const appends = Array.from(batches, async ([topic, own]) => {
-      await topic.saveLosses();
       // A bookmark must not pass a change that the topic has missed.
       if (!topic.isFed) return;
       await Promise.all(

@@ -322,10 +322,12 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
     if (this.isOver) return clusterId;
     await state.save();
     const isRestored = state.progress.position > 0 && state.progress.clusterId !== clusterId;
-    const fence = async ({ target, stored: { follows, fingerprint } }: RunTopic): Promise<void> => {
+    const fence = async ({ target, lacksRows, stored: { follows, fingerprint } }: RunTopic): Promise<void> => {
       const isTable = follows.kind === 'table';
       target.hasSeals = level >= LEVEL_OF.wholeCuts;
+      target.hasMarks = level >= LEVEL_OF.lackingRows;
       await target.fence({ isTable });
+      await target.correctMarks(lacksRows);
       // The views learn of it now, since the source may be away for long.
       if (isRestored || (isTable && fingerprint === null)) await target.unseal();
     };

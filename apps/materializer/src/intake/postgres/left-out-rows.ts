@@ -1,4 +1,6 @@
 import { createHash } from 'node:crypto';
+import { confidential, type FollowedTopic } from '#kernel';
+import { FILTER_THROWS, ROW_IS_UNFIT } from '#views';
 
 /** The state names this many rows of a topic. Further ones are found by a copy, once those are mended. */
 const LISTED_MAX = 100;
@@ -15,13 +17,23 @@ export interface LeftOut {
 
 const idOf = (key: string): string => createHash('sha256').update(key).digest('base64url').slice(0, 22);
 
+const remedyOf = (reason: string): string => {
+  if (reason.startsWith(ROW_IS_UNFIT))
+    return "Mend the topic's schema so that it takes such a row, unless the row is wrong";
+  if (reason.startsWith(FILTER_THROWS))
+    return 'Mend postgres.where so that it returns for such a row, unless the row is wrong';
+  return 'Update or delete such a row in PostgreSQL';
+};
+
 /** Keeps the list of a topic's left-out rows, so that the status reports them until they are mended, also after a restart. */
 export class LeftOutRows {
   /** Whether the list has changed since `takeChange`. */
   private hasChanged = false;
+  /** The value of `listedLack` at the end of the last round of appends. */
+  private appendedLack: string | null = null;
 
   constructor(
-    private readonly stored: { leftOut?: LeftOut | undefined },
+    private readonly stored: { readonly follows: FollowedTopic; leftOut?: LeftOut | undefined },
     private readonly basis: string,
   ) {}
 
@@ -35,13 +47,36 @@ export class LeftOutRows {
     return leftOut !== undefined && (leftOut.basis !== this.basis || Object.keys(leftOut.rows).length === 0);
   }
 
-  /** Completes the sentence "Topic X …"; null if no row is left out. */
+  /** The text for the status, which names the first rows with their remedies; null if no row is left out. */
   get report(): string | null {
-    const { rows = {}, hasMore } = this.stored.leftOut ?? {};
+    return this.textOf((rows) => rows);
+  }
+
+  /** The text for a reader of the topic. A mended row leaves the list before the topic's log has it, and counts until then. */
+  get lack(): string | null {
+    return this.listedLack ?? this.appendedLack;
+  }
+
+  /** The reasons name columns, and the reader may have the right to a derived view alone. */
+  private get listedLack(): string | null {
+    return this.textOf((rows) => confidential([this.stored.follows.name], rows));
+  }
+
+  private textOf(marked: (rows: string) => string): string | null {
+    if (this.stored.leftOut === undefined) return null;
+    const { rows, hasMore } = this.stored.leftOut;
     const reasons = Object.values(rows).map(([, reason]) => reason);
     if (reasons.length === 0) return null;
+    const { name, origin } = this.stored.follows;
     const count = `${hasMore ? 'at least ' : ''}${reasons.length} ${reasons.length === 1 ? 'row' : 'rows'}`;
-    return `leaves out ${count} of its table: ${reasons.slice(0, SHOWN_MAX).join('; ')}. Update or delete such a row in PostgreSQL, and this report ends by itself`;
+    const shown = reasons.slice(0, SHOWN_MAX);
+    const remedies = [...new Set(shown.map(remedyOf))].join('. ');
+    return `topic ${name} leaves out ${count} of its table ${marked(`${origin}: ${shown.join('; ')}`)}. ${remedies}`;
+  }
+
+  /** Notes that the topic's log has all records so far. */
+  appended(): void {
+    this.appendedLack = this.listedLack;
   }
 
   add(key: string, partition: number, reason: string): void {

@@ -14,6 +14,7 @@ import type { AttemptEnd, FollowedTopic, LoopAttempt } from '#kernel';
 import { rowFilterOf, type RowFilter } from '#view-files';
 import { followedTopicOf, isLasting, lastingRefusal, type DeclaredTopics } from '#views';
 import type { IntakeDrainAnswer, IntakeDrainRequest, IntakeStatus, NodeProblem } from '#wire';
+import type { HostedViews } from '../../partition/hosted-views.js';
 import type { TopicFollower } from '../topic-follower.js';
 import { IntakeRun, type RunEnd, type RunParts } from './intake-run.js';
 import { IntakeState } from './intake-state.js';
@@ -30,13 +31,14 @@ const PROVEN_TICKS = 2;
 
 export interface PostgresIntakeParts extends Omit<RunParts, 'followsOf' | 'filterOf'> {
   readonly declared: Pick<DeclaredTopics, 'byName'>;
+  readonly views: Pick<HostedViews, 'values'>;
 }
 
 /** The runs of PostgreSQL's intake on this node, one after the other, while it is the node's turn. */
 export class PostgresIntake {
   private readonly loop: RestartLoop<IntakeRun>;
   private lastShown: IntakeRun | null = null;
-  /** The bound topics with their declarations, and whether all nodes know seals. A change restarts the run. Null while it is another node's turn. */
+  /** The bound topics with their declarations, and whether all nodes know seals and marks. A change restarts the run. Null while it is another node's turn. */
   private basis: string | null = null;
   /** The callers who wait for the end of the next attempt. */
   private readonly awaitingNext: ((end: Promise<RunEnd>) => void)[] = [];
@@ -68,8 +70,8 @@ export class PostgresIntake {
       this.followsOf(name, null),
       this.filterOf(name),
     ]);
-    const hasSeals = (description?.level ?? 0) >= LEVEL_OF.wholeCuts;
-    this.basis = basis === undefined ? null : JSON.stringify([basis, hasSeals]);
+    const known = [LEVEL_OF.wholeCuts, LEVEL_OF.lackingRows].map((level) => (description?.level ?? 0) >= level);
+    this.basis = basis === undefined ? null : JSON.stringify([basis, known]);
     if (this.basis === before) return;
     if (this.basis === null) {
       this.lastShown = null;
@@ -89,7 +91,12 @@ export class PostgresIntake {
 
   followerOf(topic: string): TopicFollower {
     return {
-      drain: (timeoutMs) => this.within(timeoutMs, (run) => run.drain(topic, null)).then(() => ({ isDecoded: false })),
+      drain: (timeoutMs) =>
+        this.within(timeoutMs, async (run) => {
+          await run.drain(topic, null);
+          const { lack } = run.topicNamed(topic)!.leftOut;
+          return { isDecoded: false, ...(lack !== null && { lack: { reason: lack, halted: this.haltedBy(topic) } }) };
+        }),
       time: ({ wanted, timeoutMs }) =>
         this.within(timeoutMs, async (run) => ({ before: await run.drain(topic, wanted), partition: 0, reason: '' })),
       acceptGap: async () => (await this.acceptGaps(topic)).length > 0,
@@ -184,7 +191,7 @@ export class PostgresIntake {
       detail === null ? [] : { code: 'intake-stopped' as const, detail },
     );
     const ofRows = topics.flatMap(({ follows: { name }, leftOut: { report }, filter }) => [
-      ...(report === null ? [] : [{ code: 'intake-left-out' as const, detail: `topic ${name} ${report}` }]),
+      ...(report === null ? [] : [{ code: 'intake-left-out' as const, detail: report }]),
       ...(filter?.idProblem === undefined
         ? []
         : [{ code: 'intake-filter' as const, detail: `topic ${name}: ${filter.idProblem}` }]),
@@ -203,6 +210,15 @@ export class PostgresIntake {
     const state = this.stoppage !== null && !isCopyHeld ? 'stopped' : loop.run?.isFollowing ? 'following' : 'starting';
     const { kind: source, label } = parts.source;
     return { source, label, state, ...shown.lag.figures, topics: shown.topics.map(({ status }) => status) };
+  }
+
+  /** Names the topic's own view and its projections, as far as they have `onError: 'halt'`. */
+  private haltedBy(topic: string): string[] {
+    const { declared, views } = this.parts;
+    const projections = [...views.values()].flatMap(({ definition }) =>
+      definition?.topic === topic && definition.onError === 'halt' ? definition.name : [],
+    );
+    return declared.byName.get(topic)?.onError === 'halt' ? [topic, ...projections] : projections;
   }
 
   private heldUpText(reason: string): string {

@@ -1,6 +1,14 @@
 import type { LogTopic } from '#command-log';
 import { KEY_BYTES_MAX, confidential, type Needs } from '#kernel';
-import { NO_BOOKMARK, POSTGRES_WRITER, UNSEALED_RANK, encodeFirstCopy, encodeSeal } from '#wire';
+import {
+  LACKING_RANK,
+  NO_BOOKMARK,
+  POSTGRES_WRITER,
+  UNSEALED_RANK,
+  encodeFirstCopy,
+  encodeSeal,
+  isLackingRank,
+} from '#wire';
 import type { Bookmark, RecordInput } from '#wire';
 import { IntakeTarget, bytesOf, type BookmarkPosition, type TargetParts } from '../intake-target.js';
 
@@ -33,6 +41,11 @@ const unsealed = <Place extends BookmarkPosition>(place: Place): Place => ({
   rank: (place.rank % UNSEALED_RANK) + UNSEALED_RANK,
 });
 
+const withLack = <Place extends BookmarkPosition>(place: Place, lacksRows: boolean): Place => ({
+  ...place,
+  rank: (place.rank % LACKING_RANK) + (lacksRows ? LACKING_RANK : 0),
+});
+
 export const recordOf = ({ key, value, type }: TextRecord, timestamp: number): RecordInput => ({
   key: key === null ? null : Buffer.from(key),
   value: value === null ? null : Buffer.from(value),
@@ -47,12 +60,16 @@ export const recordOf = ({ key, value, type }: TextRecord, timestamp: number): R
  *     rank 2P       all transactions before position P       time: the timestamp of its last record
  *     rank 2P + 1   also the first part of the one at P      time: the count of the last change in that part
  *
- * While a partition is unsealed (seals.ts), its rank has `UNSEALED_RANK` added.
+ * While a partition is unsealed (seals.ts), its rank has `UNSEALED_RANK` added, and while it is *marked* as lacking rows, `LACKING_RANK`.
  */
 export class PostgresTarget extends IntakeTarget {
   readonly partitions = this.writers.map((_, partition) => partition);
   /** Whether appends leave their partitions unsealed. A run sets it if all nodes know seals. */
   hasSeals = false;
+  /** Whether partitions may be marked. A run sets it if all nodes know that flag. */
+  hasMarks = false;
+  /** Whether each partition is marked, or will be by its next batch. */
+  readonly isMarked = this.writers.map(({ bookmark }) => isLackingRank(bookmark!.rank));
   /** Whether each partition is unsealed, by its last acknowledged batch. */
   readonly isUnsealed = this.writers.map(({ bookmark }) => bookmark!.rank >= UNSEALED_RANK);
   /** The offset of this run's last batch in each partition that was no seal. */
@@ -90,7 +107,7 @@ export class PostgresTarget extends IntakeTarget {
 
   private placeOf(partition: number): BookmarkPosition {
     const { rank, time } = this.writers[partition].bookmark!;
-    return { rank: rank % UNSEALED_RANK, time };
+    return { rank: rank % LACKING_RANK, time };
   }
 
   /** A batch with records or with a new position leaves the partition unsealed, unless it `needsNoSeal`. */
@@ -101,7 +118,9 @@ export class PostgresTarget extends IntakeTarget {
     { needsNoSeal = false } = {},
   ): Promise<void> {
     const unseals = this.hasSeals && !needsNoSeal && (records.length > 0 || to !== undefined);
-    await super.append(partition, records, unseals ? unsealed(to ?? this.placeOf(partition)) : to);
+    const moved = unseals ? (to ?? this.placeOf(partition)) : to;
+    const place = moved && withLack(moved, this.isMarked[partition]);
+    await super.append(partition, records, unseals ? unsealed(place!) : place);
     this.noteEnd(partition);
   }
 
@@ -123,8 +142,20 @@ export class PostgresTarget extends IntakeTarget {
     return (this.unsealing ??= Promise.all(sealed.map(unseal)).then(() => (this.unsealing = null)));
   }
 
-  async seal(partition: number, needs: Needs): Promise<void> {
-    const encode = (next: Bookmark): Buffer => encodeSeal(needs, { ...next, rank: next.rank % UNSEALED_RANK });
+  /**
+   * Unseals the partitions whose marks are wrong, so that no view shows a later state before their next seals. A mark is set at once, and
+   * taken away only by a seal: the next run must know of it if the row's mending is not appended. No append may be under way.
+   */
+  async correctMarks(lacksRows: boolean): Promise<void> {
+    if (!this.hasMarks || !this.isMarked.includes(!lacksRows)) return;
+    if (!lacksRows) return void (await this.unseal());
+    this.isMarked.fill(true);
+    await Promise.all(this.partitions.map((partition) => this.append(partition, [], this.placeOf(partition))));
+  }
+
+  async seal(partition: number, needs: Needs, { lacksRows }: { readonly lacksRows: boolean }): Promise<void> {
+    this.isMarked[partition] = this.hasMarks && lacksRows;
+    const encode = (next: Bookmark): Buffer => encodeSeal(needs, withLack(next, this.isMarked[partition]));
     this.noteMove(partition, await this.writers[partition].appendBatch(encode));
     this.isUnsealed[partition] = false;
   }

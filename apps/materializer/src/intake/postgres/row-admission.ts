@@ -113,6 +113,7 @@ export class RowAdmission {
 
   /** Notes that the topic's log has all records so far. */
   appended(): void {
+    this.topic.leftOut.appended();
     this.readAhead.clear();
     this.awaitsSince = [...this.awaited.values()].reduce((oldest, { since }) => Math.min(oldest, since), Infinity);
   }

@@ -76,8 +76,12 @@ export class RunTopic implements StreamedTopic, SealedTopic {
     return !this.isFed || this.admission?.isAwaiting === true;
   }
 
+  get lacksRows(): boolean {
+    return !this.leftOut.isEmpty;
+  }
+
   get mayAwaitRows(): boolean {
-    return this.filter !== null || !this.leftOut.isEmpty;
+    return this.filter !== null || this.lacksRows || this.target.isMarked.includes(true);
   }
 
   get isStopped(): boolean {
@@ -131,6 +135,7 @@ export class RunTopic implements StreamedTopic, SealedTopic {
     this.savedGap = this.stored.gap;
     if (this.leftOut.needsCopy) this.miss(RETRY_LEFT_OUT);
     await this.run.state.save();
+    await this.target.correctMarks(this.lacksRows);
   }
 
   private noteMiss(reason: string): void {

@@ -8,7 +8,9 @@ export interface SealedTopic {
   readonly from: number;
   /** Whether the topic lacks a change that the stream has given, because it awaits a copy or a row. */
   readonly lacksChanges: boolean;
-  /** Whether an earlier run may have awaited a row of the topic (row-admission.ts), which this run does not know of. */
+  /** Whether the intake has left out rows of the topic's table. */
+  readonly lacksRows: boolean;
+  /** Whether an earlier run may have awaited or left out a row of the topic (row-admission.ts), which this run does not know of. */
   readonly mayAwaitRows: boolean;
 }
 
@@ -62,16 +64,16 @@ export class Seals {
     if (!this.topics.some((topic) => this.isExact(topic) && topic.target.isUnsealed.includes(true))) return;
     await this.run.checkCatalog(position);
     const exact = this.topics.filter((topic) => this.isExact(topic));
-    const due = exact.flatMap(({ target }) =>
-      target.partitions.flatMap((partition) => (target.isUnsealed[partition] ? { target, partition } : [])),
+    const due = exact.flatMap(({ target, lacksRows }) =>
+      target.partitions.flatMap((partition) => (target.isUnsealed[partition] ? { target, partition, lacksRows } : [])),
     );
     await Promise.all(this.topics.filter((topic) => !exact.includes(topic)).map(({ target }) => target.unseal()));
     const { ends } = this;
-    const seals = due.map(({ target, partition }) => {
+    const seals = due.map(({ target, partition, lacksRows }) => {
       const key = keyOf(target, partition);
       const needs = this.needsOf(key, ends);
       this.toldEnds.set(key, ends);
-      return target.seal(partition, needs);
+      return target.seal(partition, needs, { lacksRows });
     });
     await Promise.all(seals);
   }
