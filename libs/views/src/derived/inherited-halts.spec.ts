@@ -1,10 +1,13 @@
 import { expect, test } from '@jest/globals';
 import { z } from 'zod';
+import { asLogTime, asOffset } from '#kernel';
 import { codeHashOf } from '../projection/code-hash.js';
 import { fold } from '../projection/fold.js';
 import { topic } from '../topics/topic.js';
 import { count, sum } from './aggregate-calls.js';
+import { Dataflow } from './dataflow.js';
 import { PlannedViews, viewDefinitionOf, type ViewDeclaration } from './plan.js';
+import type { FedPartition } from './source-partition.js';
 import { events, table } from './sources.js';
 import type { Table } from './table.js';
 import { testViews } from './test-views.js';
@@ -76,4 +79,27 @@ test('projections, streams and aggregates of events inherit the halt, and keep t
   expect(halting.map((each) => [each.id, codeHashOf(each)])).toEqual(
     earlier.map((each) => [each.id, codeHashOf(each)]),
   );
+});
+
+test('the watches of a view end before any row of the publication in which it halts is written', () => {
+  const view = table(orders)
+    .groupBy(({ customer }) => ({ customer }))
+    .aggregate({ cents: sum(({ cents }) => cents) })
+    .view(named);
+  const [plan] = plannedOf([view]).derived.get('v')!;
+  const dataflow = new Dataflow(plan, { partitions: 1, owned: [0], sources: [{ partitions: 1, isScattered: false }] });
+  const seen: string[] = [];
+  dataflow.result.partitions.get(0)!.onChange(({ type }) => seen.push(type));
+  const seenAfter = (cents: number | null, lack: string | null = null): string[] => {
+    const [offset, logTime] = [asOffset(1), asLogTime(1)];
+    const changes = [{ key: 'o1', value: JSON.stringify({ customer: 'ann', cents }), expiresAt: null, logTime }];
+    const end = { view: 'orders', offset, commitOffset: offset, logTime };
+    Array.from(dataflow.apply((dataflow.inputs[0] as FedPartition).apply({ isFirst: false, changes, end })));
+    Array.from(dataflow.publish({ lack, watches: { areOpen: () => true, end: () => seen.push('end') } }));
+    return seen.splice(0);
+  };
+  expect(seenAfter(5)).toEqual(['put']);
+  expect(seenAfter(null)).toEqual(['end', 'delete']);
+  expect(seenAfter(6)).toEqual(['put']);
+  expect(seenAfter(7, 'the source lacks a row')).toEqual(['end', 'put']);
 });

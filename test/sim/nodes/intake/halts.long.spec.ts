@@ -79,7 +79,7 @@ const onSales = (story: (sales: Sales) => Promise<void>) =>
     return story(sales);
   });
 
-test.each([
+test.each<{ what: string; views: string; bad: Record<string, MemoryRow>; error: RegExp }>([
   {
     what: 'does not fit the schema',
     views: viewsOf(),
