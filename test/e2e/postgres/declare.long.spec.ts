@@ -1,8 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { join } from 'node:path';
 import { beforeAll, describe, expect, jest, test } from '@jest/globals';
-import ts from 'typescript';
 import { isDeclaredTopic, type DeclaredTopic } from '#views';
 import { buildProgram, main } from '../../../apps/cli/src/main.js';
 import { projectFolder } from '../../processes/postgres/bank.js';
@@ -10,6 +8,7 @@ import type { Ended } from '../../support/command-line.js';
 import { hasPostgres } from '../../support/postgres-server.js';
 import { AWKWARD_SQL, HOSTILE, PARENTS } from './awkward-schema.js';
 import { FollowedDatabase } from './followed-database.js';
+import { exportsOf, typeErrorsOf } from './printed-files.js';
 import { SHOP_SQL } from './shop-schema.js';
 
 const PASSWORD = 'do-not-print';
@@ -69,6 +68,10 @@ export const find = (client: import('tideline').TidelineClient, date: Date) => [
   client.topic(t.days).find({ where: { day: date.toISOString() } }),
   // @ts-expect-error
   client.topic(t.items).find({ where: { urgency: 'hihg' } }),
+  // @ts-expect-error
+  client.topic(t.items).find({ orderBy: 'id' }),
+  // @ts-expect-error
+  client.topic(t.items).find({ orderBy: ['likes', ['parent', 'desc']] }),
 ];`;
 
 /** A program of 0.6.0 on the file that this release has printed. */
@@ -83,42 +86,6 @@ export const early = table(t.items)
   .aggregate({ price: sum(({ price }) => price, { scale: 4 }) })
   .view({ name: 'early', version: 1 });
 export const find = (client: import('tideline').TidelineClient) => client.topic(t.items).find({ orderBy: 'price' });`;
-
-/** `tideline/views` leads to our sources. Checking those too, as the command `tsc` would, takes several times as long. */
-const typeErrorsOf = (files: readonly string[]): string[] => {
-  const { config } = ts.readConfigFile('tsconfig.json', ts.sys.readFile);
-  const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, resolve('.'));
-  const paths = {
-    ...options.paths,
-    tideline: ['./libs/client/src/index.ts'],
-    'tideline/views': ['./libs/views/src/package/index.ts'],
-  };
-  const strictness = { noUncheckedIndexedAccess: true, exactOptionalPropertyTypes: true };
-  const program = ts.createProgram(files, {
-    ...options,
-    ...strictness,
-    paths,
-    pathsBasePath: resolve('.'),
-    rootDir: '/',
-  });
-  return files
-    .map((file) => program.getSourceFile(file))
-    .flatMap((file) => [...program.getSyntacticDiagnostics(file), ...program.getSemanticDiagnostics(file)])
-    .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'));
-};
-
-/** A test node takes declarations and no files, and they must come from the modules that it has loaded. */
-const exportsOf = async (folder: string, sources: { tables: string; views: string }): Promise<unknown[]> => {
-  const library = pathToFileURL(resolve('dist/libs/views/src/index.js')).href;
-  for (const [name, source] of Object.entries(sources)) {
-    const code = ts.transpile(source, { module: ts.ModuleKind.ES2022, target: ts.ScriptTarget.ES2022 });
-    writeFileSync(
-      join(folder, `${name}.mjs`),
-      code.replace('tideline/views', library).replaceAll('tables.js', 'tables.mjs'),
-    );
-  }
-  return Object.values(await import(pathToFileURL(join(folder, 'views.mjs')).href));
-};
 
 const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
   const printed = { stdout: '', stderr: '' };
@@ -161,7 +128,7 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
     writeFileSync(views, VIEWS);
     expect(typeErrorsOf([join(folder, 'tables.ts'), views])).toEqual([]);
 
-    const exported = await exportsOf(folder, { tables: stdout, views: VIEWS });
+    const exported = Object.values(await exportsOf(folder, { tables: stdout, views: VIEWS }));
     const topics = exported.filter(isDeclaredTopic);
     // Beside the parents and the links, the schema has nine tables whose topics are no comments.
     expect(topics).toHaveLength(PARENTS.length + 10);
@@ -250,7 +217,7 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
       return join(folder, `${name}.ts`);
     });
     expect(typeErrorsOf(files)).toEqual([]);
-    const exported = await exportsOf(folder, { tables, views });
+    const exported = Object.values(await exportsOf(folder, { tables, views }));
     await db.follow(exported);
     return exported.filter(isDeclaredTopic).find(({ name }) => name === 'items')!;
   };

@@ -99,9 +99,10 @@ export const pgRank = <Label extends string>(labels: readonly Label[], label: La
 /**
  * A bigint or a numeric as its text, which keeps every digit. Keys and foreign keys have this form.
  * As texts, '9' is greater than '10', and '1' + '2' is '12'. So write Number(a.id) < Number(b.id), and give min, max and
- * top { numeric: true }. The orderBy of find goes by the text too, so sort by a field that has Number(id).
+ * top { numeric: true }. The compiler refuses it in the orderBy of find, so sort a view by a field that has Number(id).
  */
-export const pgDecimal: z.ZodType<DecimalText, string> = z.string();`,
+export const pgDecimal: z.ZodType<PgDecimal, string> = z.string();
+export type PgDecimal = DecimalText & { readonly noOrderBy?: true };`,
   pgDayText: `
 /** A date in a key or a foreign key, as the text '2026-03-01'. To compare, join or find it by a Date, give pgDayOf(date). */
 export const pgDayText = z.string() as unknown as z.ZodType<PgDayText, string>;
@@ -121,7 +122,7 @@ export const pgTimeOf = (date: Date) => date.toISOString().replace('Z', '000Z') 
  */
 export const pgNumericKey = z
   .union([z.int(), z.unknown().refine((value) => typeof value === 'number' || typeof value === 'string')])
-  .transform((value): DecimalText => String(value));`,
+  .transform((value): PgDecimal => String(value));`,
   pgArray: `
 /** Any array of PostgreSQL can have nulls and further dimensions. If yours has neither, z.array is easier to use. */
 export type PgArray<Element> = (Element | null | PgArray<Element>)[];

@@ -40,8 +40,19 @@ type AnyOf<Value> = Value | readonly Value[];
 /** The name of a field that holds a text, a number, a boolean, a date or a list of those. Dots lead into nested objects. */
 export type FieldOf<Row> = PathOf<FieldsOf<Row>>;
 
-/** The name of a field by which rows can be ordered, which is any but a list. */
-export type OrderFieldOf<Row> = Exclude<FieldOf<Row>, PathOf<Extract<FieldsOf<Row>, { isList: true }>>> | '$key';
+/** The name of a field that holds one value, and no list. */
+export type SingleFieldOf<Row> = Exclude<FieldOf<Row>, PathOf<Extract<FieldsOf<Row>, { isList: true }>>>;
+
+/** `tideline declare` gives the texts of numbers the member `noOrderBy`. A plain `DecimalText` passes, since released programs order by it. */
+type UnorderedPathOf<Fields> =
+  Fields extends Field<infer Path extends string, infer Value, boolean>
+    ? 'noOrderBy' extends keyof Value
+      ? Path
+      : never
+    : never;
+
+/** The name of a field by which rows can be ordered. That is any but a list, or a number that `tideline declare` has left as a text. */
+export type OrderFieldOf<Row> = Exclude<SingleFieldOf<Row>, UnorderedPathOf<FieldsOf<Row>>> | '$key';
 
 type KeyPathOf<Fields> =
   Fields extends Field<infer Path extends string, infer Value, false>

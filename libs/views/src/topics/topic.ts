@@ -3,7 +3,7 @@ import { placeOfCaller, type Place } from '../boundary/places.js';
 import { shown } from '../boundary/shown-value.js';
 import { adviceOnOption, noteUnknownOptions, type OptionNames } from '../boundary/unknown-options.js';
 import { INDEXES_MAX, byProblem, isFieldName, type FieldLists } from '../queries/fields.js';
-import type { By, KeyFieldOf, OrderFieldOf, Where } from '../queries/query-types.js';
+import type { By, KeyFieldOf, SingleFieldOf, Where } from '../queries/query-types.js';
 import {
   postgresProblem,
   withPostgresDefaults,
@@ -133,7 +133,7 @@ type EventUpgrade<Events extends EventSchemas> =
   | ((stored: Stored, type: keyof Events & string) => InputOf<Events[keyof Events]>)
   | { readonly [Type in keyof Events]?: (stored: Stored) => InputOf<Events[Type]> };
 
-type UniqueField<Row> = Exclude<OrderFieldOf<Row>, '$key'>;
+type UniqueField<Row> = Exclude<SingleFieldOf<Row>, '$key'>;
 type UniqueFields<Row> = UniqueField<Row> | readonly UniqueField<Row>[];
 
 /** One constraint of the option `unique`. */
