@@ -293,7 +293,7 @@ describe('a derived view', () => {
     const strict = () =>
       keyed(
         table<Order>('orders')
-          .map(({ cents }) => ({ at: cents === 1 ? 1 : new Date(cents || JSON.parse('{')) }))
+          .map(({ cents }) => ({ at: cents === 1 ? 1 : Buffer.alloc(cents || JSON.parse('{')) }))
           .view({ name: 'total', version: 1 }),
       );
     const node = await (await filled([strict()], 5)).append([recordOf(3, { cents: 0 }), recordOf(4, { cents: 2 })]);

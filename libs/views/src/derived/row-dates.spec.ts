@@ -78,13 +78,18 @@ test.each<unknown>(
     [due.toJSON(), due, [new Date(-1e15), new Date(1e15)]],
     { 2: due, 1: at.toJSON(), [at.toJSON()]: due, gone: undefined, last: at },
     { quoted: `: "${due.toJSON()}"`, open: 'a, ', nested: JSON.stringify([due]), due },
-    { ...JSON.parse('{"__proto__":1}'), ['__proto__']: due },
+    { ['__proto__']: due, tail: `a\\`, due, within: ` "${at.toJSON()}` },
   ].map((value) => [value]),
 )('the marked JSON of %j is the same to any parser, and gives its dates back', (value) => {
   const json = encodeWithDates(value);
   expect(JSON.stringify(JSON.parse(json.toString()))).toBe(JSON.stringify(value));
   expect(withoutDateMarks(json).toString()).toBe(JSON.stringify(value));
   expect(parseWithDates(json.toString())).toEqual(value);
+});
+
+test('an object that only writes itself as a date gets no mark, and moves none', () => {
+  const json = encodeWithDates([{ toJSON: () => at.toJSON() }, Object(at.toJSON()), { toJSON: () => ({ due }) }, due]);
+  expect(parseWithDates(json.toString())).toEqual([at.toJSON(), at.toJSON(), { due }, due]);
 });
 
 const byDue = open.groupBy((each) => ({ due: each.due })).aggregate({ n: count() });
