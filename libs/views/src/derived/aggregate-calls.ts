@@ -44,11 +44,11 @@ export interface NumericOrder {
 const ORDER_OPTIONS: OptionNames<NumericOrder> = { numeric: true };
 
 /** The values that aggregates skip, as in SQL. */
-export type Absent = null | undefined;
+type Absent = null | undefined;
 /** The result of an aggregate without any input, if its function can return nothing. A function that returns `any` counts as one that cannot. */
 type NullIfAbsent<Value> = 0 extends 1 & Value ? never : Value extends Absent ? null : never;
 /** The result for decimal values: a number for numbers, and a text for texts. */
-export type Decimal<Value> = 0 extends 1 & Value
+type Decimal<Value> = 0 extends 1 & Value
   ? number | string
   : Value extends string
     ? DecimalText

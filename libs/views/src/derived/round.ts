@@ -1,5 +1,5 @@
 import { shown } from '../boundary/shown-value.js';
-import type { Absent, Decimal } from './aggregate-calls.js';
+import type { DecimalText } from './aggregate-calls.js';
 import { SCALE_MAX, decimalOf, roundedQuotient, textOfUnits } from './decimal-sum.js';
 
 /*
@@ -32,7 +32,10 @@ const unitsOfNumber = (value: number, places: number): bigint => {
 
 interface Round {
   (value: number, places?: number): number;
-  <Value extends number | string | Absent>(value: Value, places?: number): Decimal<Value>;
+  <Value extends number | string | null | undefined>(
+    value: Value,
+    places?: number,
+  ): Value extends string ? DecimalText : Value extends number ? number : null;
 }
 
 /**
