@@ -45,6 +45,16 @@ export interface OutletWriter {
    * detail `isConflict` if other rows are the reason. After any other error the write may still succeed.
    */
   write(partition: number, changes: readonly OutletChange[], position: string): Promise<boolean>;
+  /**
+   * Like `write`, for changes that the target has refused as a conflict, such as two rows that swap a unique value. It takes their rows
+   * out before it puts any back. With `mayLeaveOut`, a row that still conflicts stays out, and frees its former values for later writes.
+   * Resolves with the keys of those rows, or with null if nothing is stored.
+   */
+  replace?(
+    partition: number,
+    changes: readonly OutletChange[],
+    options: { readonly position: string; readonly mayLeaveOut: boolean },
+  ): Promise<readonly string[] | null>;
   /** Resolves with some of the keys that follow `after` in the target's own order, or with none at the end. */
   keys(after: string | null): Promise<readonly string[]>;
 }

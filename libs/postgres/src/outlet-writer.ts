@@ -46,21 +46,76 @@ const MOVE = `
   update tideline.positions set position = $5
   where outlet = $1 and partition = $2 and claim = $3 and position is not distinct from $4 and not ${IS_FROZEN} returning 1`;
 
+/** The columns that no field fills, and whether a deletion would change the rows of a table that refers to this one. */
+const REPLACEABILITY = `
+  select (select coalesce(json_agg(attname), '[]') from pg_attribute
+      where attrelid = $1::regclass and attnum > 0 and not attisdropped and attgenerated = '' and attname <> all($2::name[])) others,
+    exists (select from pg_constraint where contype = 'f' and confdeltype not in ('a', 'r')
+      and (confrelid = $1::regclass or confrelid in (select relid from pg_partition_tree($1::regclass)))) cascades`;
+
+/** The parts of a statement that writes the rows in `$7`. Each list begins with the key, since a table may have no other column. */
+const partsOf = (columns: readonly OutletColumn[]) => {
+  const names = ['key', ...columns.map(({ name }) => quotedName(name))];
+  const given = ['given.key', ...columns.map((_, i) => `given.c${i}`)].join();
+  return {
+    names,
+    given,
+    rows: `json_to_recordset($7) given(${['key text', ...columns.map(({ typeName }, i) => `c${i} ${typeName}`)].join()})`,
+    isKept: `row(${names.map((name) => `kept.${name}`).join()})::text = row(${given})::text`,
+  };
+};
+
 /** Deletions come first, since they may free a unique value. A row that would stay as it is, is not written, so no trigger sees it twice. */
 const writeOf = (table: string, columns: readonly OutletColumn[]): string => {
-  const names = columns.map(({ name }) => quotedName(name));
-  const given = columns.map((_, i) => `given.c${i}`).join();
+  const { names, given, rows, isKept } = partsOf(columns);
+  const updates = names.slice(1).map((name) => `${name} = excluded.${name}`);
   return `
     with moved as (${MOVE}),
     gone as (delete from ${table} where key = any($6::text[]) and exists (table moved) returning 1),
     put as (
-      insert into ${table} (key, ${names.join()}) select given.key, ${given}
-      from json_to_recordset($7) given(key text, ${columns.map(({ typeName }, i) => `c${i} ${typeName}`).join()})
+      insert into ${table} (${names.join()}) select ${given} from ${rows}
       where exists (table moved) and (select count(*) from gone) >= 0 and not exists (
-        select from ${table} kept
-        where kept.key = given.key and row(${names.map((name) => `kept.${name}`).join()})::text = row(${given})::text)
-      on conflict (key) do update set ${names.map((name) => `${name} = excluded.${name}`).join()})
+        select from ${table} kept where kept.key = given.key and ${isKept})
+      on conflict (key) do ${updates.length === 0 ? 'nothing' : `update set ${updates.join()}`})
     table moved`;
+};
+
+/**
+ * PostgreSQL checks a unique index after each row, so no order of updates can swap two values. This statement deletes the changed rows, and
+ * inserts them again with the values that their `others` columns had. It returns the keys of the rows that it has left out.
+ */
+const replacementOf = (
+  table: string,
+  columns: readonly OutletColumn[],
+  { others, mayLeaveOut }: { readonly others: readonly string[]; readonly mayLeaveOut: boolean },
+): string => {
+  const { names, given, rows, isKept } = partsOf(columns);
+  const carried = others.map(quotedName);
+  const afterDeletions = `exists (table moved) and (select count(*) from gone) >= 0 ${mayLeaveOut ? 'on conflict do nothing' : ''} returning key`;
+  return `
+    with moved as (${MOVE}),
+    due as (select given.*, kept.key is null is_new from ${rows} left join ${table} kept on kept.key = given.key where not ${isKept}),
+    gone as (delete from ${table} where key = any($6::text[] || array(select key from due)) and exists (table moved) returning *),
+    back as (
+      insert into ${table} (${[...names, ...carried].join()}) overriding system value
+      select ${[given, ...carried.map((name) => `gone.${name}`)].join()} from due given join gone on gone.key = given.key
+      where ${afterDeletions}),
+    added as (insert into ${table} (${names.join()}) select ${given} from due given where given.is_new and ${afterDeletions})
+    select array_to_json(array(select key from due except table back except table added)) left_out from moved`;
+};
+
+/** Returns the values `$6` and `$7` of those statements. */
+const valuesOf = (changes: readonly OutletChange[], toColumns: readonly ToColumn[]): [gone: string[], rows: string] => {
+  const gone: string[] = [];
+  const rows: object[] = [];
+  for (const { key, values } of changes) {
+    if (values !== null) {
+      const row: Record<string, unknown> = { key };
+      for (const [i, value] of values.entries()) row[`c${i}`] = toColumns[i](value);
+      rows.push(row);
+    } else if (!key.includes('\0')) gone.push(key);
+  }
+  return [gone, jsonOfRows(rows)];
 };
 
 const hashOf = (value: unknown): string =>
@@ -70,6 +125,7 @@ const hashOf = (value: unknown): string =>
 interface Checked {
   readonly fingerprint: string;
   readonly sql: string;
+  readonly columns: readonly OutletColumn[];
   readonly toColumns: readonly ToColumn[];
   /** The connection on which `sql` is prepared. */
   preparedOn: PostgresConnection | null;
@@ -129,6 +185,31 @@ export class PostgresOutletWriter implements OutletWriter {
     return moved.length > 0;
   }
 
+  async replace(
+    partition: number,
+    changes: readonly OutletChange[],
+    { position, mayLeaveOut }: { readonly position: string; readonly mayLeaveOut: boolean },
+  ): Promise<readonly string[] | null> {
+    const connection = this.connect();
+    const held = this.claims.get(partition)!;
+    const { columns, toColumns } = this.checked!;
+    const table = quotedTable(this.topic.target);
+    const filled = ['key', ...columns.map(({ name }) => name)];
+    const [found] = await this.watched(connection.rows(REPLACEABILITY, [table, filled]));
+    if (found['cascades'] === 't') return null;
+    const others = JSON.parse(found['others']!) as string[];
+    // A row that stays out would lose the values that the team keeps in it.
+    const sql = replacementOf(table, columns, { others, mayLeaveOut: mayLeaveOut && others.length === 0 });
+    const values = [this.outlet, partition, held.claim, held.position, position, ...valuesOf(changes, toColumns)];
+    // The caller reports the refusal of its write, which has the constraint's name.
+    const [moved] = await this.watched(connection.rows(sql, values)).catch((error: unknown) =>
+      sqlStateOf(error) === null ? Promise.reject(error) : [],
+    );
+    if (moved === undefined) return null;
+    held.position = position;
+    return JSON.parse(moved['left_out']!) as string[];
+  }
+
   async keys(after: string | null): Promise<readonly string[]> {
     const table = quotedTable(this.topic.target);
     const sql = `select key from ${table} ${after === null ? '' : 'where key > $1'} order by key limit ${PAGE_KEYS}`;
@@ -170,27 +251,18 @@ export class PostgresOutletWriter implements OutletWriter {
     if (problems.length > 0) throw new TidelineError('bad-request', textOfProblems(problems));
     const sql = writeOf(quotedTable(this.topic.target), columns);
     const toColumns = columns.map(({ base }) => toColumnOf(base));
-    return { fingerprint: hashOf(identity), sql, toColumns, preparedOn: null };
+    return { fingerprint: hashOf(identity), sql, columns, toColumns, preparedOn: null };
   }
 
   private async change(move: readonly unknown[], changes: readonly OutletChange[]): Promise<unknown[]> {
     const [connection, checked] = [this.connect(), this.checked!];
     const { sql, toColumns } = checked;
     const name = hashOf([sql, checked.fingerprint]);
-    const gone: string[] = [];
-    const rows: object[] = [];
-    for (const { key, values } of changes) {
-      if (values !== null) {
-        const row: Record<string, unknown> = { key };
-        for (const [i, value] of values.entries()) row[`c${i}`] = toColumns[i](value);
-        rows.push(row);
-      } else if (!key.includes('\0')) gone.push(key);
-    }
-    const json = jsonOfRows(rows);
+    const values = valuesOf(changes, toColumns);
     // Parsing locks the table. A run that moves nothing parses ahead, so that no lock is held while the rows are on their way.
     if (checked.preparedOn !== connection) await connection.rows(sql, [...move.map(() => null), [], '[]'], name);
     checked.preparedOn = connection;
-    return connection.rows(sql, [...move, gone, json], name).catch((error: TidelineError) => {
+    return connection.rows(sql, [...move, ...values], name).catch((error: TidelineError) => {
       const state = sqlStateOf(error);
       if (state === null || OF_NO_ROW.test(state)) throw error;
       throw new TidelineError('invalid-value', error.message, { details: { isConflict: CONFLICTS.has(state) } });

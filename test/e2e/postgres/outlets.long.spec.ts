@@ -163,6 +163,68 @@ test.each([
     await untilNames({ a: 'z', b: 'x' });
   });
 
+  const putNames = (names: Record<string, string>) =>
+    db.node.client.append(
+      'rows',
+      Object.entries(names).map(([key, name]) => ({ key, value: JSON.stringify({ name }) })),
+    );
+
+  test("swaps unique values with the team's own columns kept, and stops at a value that two entries have", async () => {
+    await db.sql(`${tableOf('rows')} create unique index on rows (name);
+      alter table rows add id int generated always as identity, add note text; create table notes (key text references rows)`);
+    await db.follow([topic('rows', { value, postgres: { into: 'rows' } })]);
+    await putNames({ a: 'x', b: 'y' });
+    await untilNames({ a: 'x', b: 'y' });
+    await db.sql(`update rows set note = key || id; insert into notes values ('a')`);
+    await putNames({ a: 'y', b: 'z', c: 'x' });
+    await untilNames({ a: 'y', b: 'z', c: 'x' });
+    await putNames({ a: 'z' });
+    await db.untilProblem(/^outlet-stopped: .*key "a": .*"rows_name_idx"/);
+    await untilNames({ a: 'y', b: 'z', c: 'x' });
+    await putNames({ b: 'y' });
+    await untilNames({ a: 'z', b: 'y', c: 'x' });
+    expect(await db.sql('select key from rows where note = key || id order by key')).toEqual([
+      { key: 'a' },
+      { key: 'b' },
+    ]);
+  });
+
+  test.each([1, 3])('reverses a ranking that takes several writes, from %d partitions', async (partitions) => {
+    const rankingBy = (placeOf: (n: number) => number) =>
+      Object.fromEntries(Array.from({ length: 1200 }, (_, n) => [`${n}`, `${placeOf(n)}`]));
+    await db.sql(`${tableOf('rows')} create unique index on rows (name)`);
+    await db.follow([topic('rows', { value, partitions, postgres: { into: 'rows' } })]);
+    await putNames(rankingBy((n) => n));
+    await until('select count(*) from rows where name = key', '1200');
+    await putNames(rankingBy((n) => 1199 - n));
+    await until('select count(*) from rows where name::int = 1199 - key::int', '1200');
+    await putNames({ 0: '0' });
+    await db.untilProblem(/^outlet-stopped: .*key "0": .*"rows_name_idx"/);
+    expect(await db.sql(`select name from rows where key = '0'`)).toEqual([{ name: '1199' }]);
+  });
+
+  test("swaps no values if a deletion would take the team's rows with it", async () => {
+    await db.sql(
+      `${tableOf('rows')} create unique index on rows (name); create table notes (key text references rows on delete cascade)`,
+    );
+    await db.follow([topic('rows', { value, postgres: { into: 'rows' } })]);
+    await putNames({ a: 'x', b: 'y' });
+    await untilNames({ a: 'x', b: 'y' });
+    await db.sql(`insert into notes values ('a')`);
+    await putNames({ a: 'y', b: 'x' });
+    await db.untilProblem(/^outlet-stopped: .*"rows_name_idx"/);
+    expect(await db.sql('table notes')).toEqual([{ key: 'a' }]);
+  });
+
+  test('fills a table that has only keys', async () => {
+    await db.sql('create table rows (key text primary key)');
+    const { client } = await db.follow([topic('rows', { value: z.object({}), postgres: { into: 'rows' } })]);
+    for (const key of ['a', 'b', 'a']) await put(key, {});
+    await until('select json_agg(key order by key) from rows', ['a', 'b']);
+    await client.del('rows', 'a');
+    await until('select json_agg(key) from rows', ['b']);
+  });
+
   test('prints the SQL that is missing, creates nothing of it, and goes on once that has run', async () => {
     const role = `writer_${db.slot}`;
     await db.sql(

@@ -26,12 +26,16 @@ export interface PartitionHolder {
   readonly writer: OutletWriter;
   /** @throws TidelineError `invalid-value` */
   valuesOf(key: Buffer, value: Buffer): readonly unknown[];
+  /** Whether another partition may be stuck at a change that would free a unique value for this one. */
+  mayBeBlocked(hosted: HostedPartition): boolean;
   wake(): void;
 }
 
 /** Once these keys are written, the target has this progress. */
 interface Round {
   readonly keys: KeySet;
+  /** Those of the keys whose rows a replacement has left out of the target. */
+  readonly leftOut: KeySet;
   readonly end: Progress;
 }
 
@@ -89,11 +93,16 @@ export class HeldPartition {
   }
 
   get bytes(): number {
-    return this.changed.bytes + this.strays.bytes + (this.round?.keys.bytes ?? 0);
+    return this.changed.bytes + this.strays.bytes + (this.round?.keys.bytes ?? 0) + (this.round?.leftOut.bytes ?? 0);
   }
 
   get needsSweep(): boolean {
     return this.position.fill === SWEEP && !this.isSwept;
+  }
+
+  /** Whether a row is refused because of another one, which may be in another partition. */
+  get hasConflict(): boolean {
+    return this.refusal?.isConflict === true;
   }
 
   get takesStrays(): boolean {
@@ -158,7 +167,7 @@ export class HeldPartition {
       for (const { key } of page.keys) keys.add(key.toString('latin1'));
       fill = page.next;
     }
-    return { keys, end: { offset: this.nextOffset, fill } };
+    return { keys, leftOut: new KeySet(), end: { offset: this.nextOffset, fill } };
   }
 
   private entryOf(key: Buffer): Entry | null {
@@ -181,8 +190,36 @@ export class HeldPartition {
       round.keys.delete(other);
       round.keys.add(other);
     }
-    if (others.length > 0) await this.write(round, others.slice(0, this.batchKeys));
-    this.refusal = refusal;
+    if (!(await this.replace(round, [key, ...others])) && others.length > 0)
+      await this.write(round, others.slice(0, this.batchKeys));
+    this.refusal = round.keys.has(key) ? refusal : null;
+  }
+
+  /**
+   * Has the target replace the rows of the first of these keys together, so that they can swap unique values. Returns false if it has not.
+   * A row may stay out only if a later batch or another partition can free its value. It is then written again after the other keys.
+   */
+  private async replace(round: Round, wanted: readonly string[]): Promise<boolean> {
+    const { count, changes } = this.batchOf(wanted);
+    const keys = wanted.slice(0, count);
+    const mayLeaveOut = count < round.keys.size || (this.hasConflict && this.holder.mayBeBlocked(this.hosted));
+    if (keys.every((key) => round.leftOut.has(key)) || (count === 1 && !mayLeaveOut)) return false;
+    const position = { ...this.position, writes: this.position.writes + 1 };
+    const text = JSON.stringify(position);
+    const leftOut = await this.holder.writer.replace?.(this.hosted.partition, changes, { position: text, mayLeaveOut });
+    if (!leftOut) return false;
+    [this.position, this.text, this.hasWritten] = [position, text, true];
+    for (const key of keys) this.noteWritten(round, key);
+    for (const key of leftOut.map((each) => Buffer.from(each).toString('latin1'))) {
+      round.keys.add(key);
+      round.leftOut.add(key);
+    }
+    return true;
+  }
+
+  private noteWritten(round: Round, key: string): void {
+    round.keys.delete(key);
+    round.leftOut.delete(key);
   }
 
   /** Writes the first of these keys, as many as a batch takes. A refusal is noted, and not thrown. */
@@ -194,11 +231,14 @@ export class HeldPartition {
       await this.store(changes, isLast ? round.end : this.position);
     } catch (error) {
       if (!isTidelineError(error, 'invalid-value') || count === 0) throw error;
+      const isFirstConflict =
+        error.details['isConflict'] === true && this.refusal === null && this.batchKeys === BATCH_KEYS;
+      if (isFirstConflict && (await this.replace(round, keys))) return;
       if (count > 1) this.batchKeys = Math.ceil(count / 2);
       else this.refuse(keys[0], error, null);
       return;
     }
-    for (const key of keys.slice(0, count)) round.keys.delete(key);
+    for (const key of keys.slice(0, count)) this.noteWritten(round, key);
     this.refusal = null;
     if (isLast) [this.round, this.batchKeys] = [null, BATCH_KEYS];
   }

@@ -10,6 +10,10 @@ export class KeySet {
     return this.keys.size;
   }
 
+  has(key: string): boolean {
+    return this.keys.has(key);
+  }
+
   add(key: string): void {
     if (!this.keys.has(key)) this.bytes += KEY_BYTES + key.length;
     this.keys.add(key);

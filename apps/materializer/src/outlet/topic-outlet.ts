@@ -114,6 +114,13 @@ export class TopicOutlet implements Sender, PartitionHolder {
     return outletValuesOf(this.declaration.declared, this.declaration.topic, { key, value });
   }
 
+  mayBeBlocked(own: HostedPartition): boolean {
+    const { served, held, lacking } = this;
+    const isStuck = ({ partition }: HostedPartition): boolean =>
+      held.get(partition)?.hasConflict ?? lacking.has(partition);
+    return served.length < own.view.partitions || served.some((other) => other !== own && isStuck(other));
+  }
+
   wake(): void {
     this.loop.wake();
   }
@@ -122,11 +129,7 @@ export class TopicOutlet implements Sender, PartitionHolder {
     try {
       if (this.isLookDue) await this.look();
       await this.sweepOn();
-      for (const held of this.held.values()) {
-        if (!held.isPending) continue;
-        await this.host.share.next();
-        if (!held.hosted.isClosed && !held.isLost) await held.send();
-      }
+      await this.sendAll();
       this.problemLog.update([]);
     } catch (error) {
       this.isLookDue = true;
@@ -135,6 +138,18 @@ export class TopicOutlet implements Sender, PartitionHolder {
       await this.keep();
       for (const held of this.held.values()) if (held.isLost || held.hosted.isClosed) this.release(held);
     }
+  }
+
+  /** A row that conflicts may wait for a change in another partition, so the others are sent before its refusal is thrown. */
+  private async sendAll(): Promise<void> {
+    const conflicts: unknown[] = [];
+    for (const held of this.held.values()) {
+      if (!held.isPending) continue;
+      await this.host.share.next();
+      if (held.hosted.isClosed || held.isLost) continue;
+      await held.send().catch((error: unknown) => (held.hasConflict ? conflicts.push(error) : Promise.reject(error)));
+    }
+    if (conflicts.length > 0) throw conflicts[0];
   }
 
   failed(): void {

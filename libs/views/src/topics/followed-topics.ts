@@ -89,7 +89,7 @@ const isEmptyObject = (schema: Schema): boolean => {
 
 /** Returns the fields that a topic with `postgres` has in its table. @throws TidelineError `bad-option` */
 export const postgresFieldsOf = (declared: DeclaredTopic): FollowedField[] => {
-  const { columns = {}, messages, table } = declared.postgres!;
+  const { columns = {}, messages } = declared.postgres!;
   const members =
     declared.kind === 'values'
       ? membersOf(declared.value)
@@ -98,7 +98,7 @@ export const postgresFieldsOf = (declared: DeclaredTopic): FollowedField[] => {
   const unknown = Object.keys(columns).find((name) => isDescribed && !members.has(name));
   if (unknown !== undefined) throw wrong(declared, `postgres.columns names ${unknown}, which is no field of it`);
   const names = isDescribed ? [...members.keys()] : Object.keys(columns);
-  if (!isDescribed && names.length === 0 && (table === undefined || !isEmptyObject(declared.value)))
+  if (!isDescribed && names.length === 0 && !isEmptyObject(declared.value))
     throw wrong(declared, 'its schema tells no fields by JSON Schema, so postgres.columns must name each one');
   return names.map((name) => {
     const types = members.get(name) ?? (declared.kind === 'values' ? undescribedTypesOf(declared.value, name) : []);

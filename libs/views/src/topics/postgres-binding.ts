@@ -11,6 +11,9 @@ import { isOrdinaryFunction } from './upgrade.js';
  *   `TRUNCATE` has the table filled again; other writes to it go unnoticed until then. A restore and a failover refill it too.
  *   Rows follow shortly after their entries, and a key that changes quickly may skip values. A refused row, or a missing column or right,
  *   stops that table alone, and `outlet-stopped` names the key or the SQL. The positions are in the table `tideline.positions`.
+ *   Each partition is written by itself, up to 1,000 rows at a time, so the table can show a part of a change. Rows that swap the values of
+ *   a unique column are deleted and inserted again in one statement. If they are in different writes, one of them is absent in between. That
+ *   needs a table without further columns, and no swap works while a foreign key to the table has `ON DELETE CASCADE` or `SET`.
  *
  * | column | JSON |
  * |---|---|
@@ -21,7 +24,7 @@ import { isOrdinaryFunction } from './upgrade.js';
  * | the rest | PostgreSQL's text, with ISO dates and intervals |
  *
  * `columns` names the column of a field, unless that has the field's name or that name in snake case. A validator without JSON Schema needs every field in `columns`.
- * A link table, whose key says everything, can be followed with a schema without fields, such as `z.object({})`.
+ * A link table, whose key says everything, can be followed or filled with a schema without fields, such as `z.object({})`.
  *
  * `where` and `keys` go with `table`. When either changes, the node copies the table again.
  *
