@@ -99,6 +99,11 @@ export class TopicCreation {
     void this.round();
   }
 
+  /** Whether the topic is declared and about to be created. */
+  isDue(topic: string): boolean {
+    return !this.obstacles.has(topic) && this.missing.some(({ name }) => name === topic);
+  }
+
   get problems(): NodeProblem[] {
     const warnings = this.isTestNode ? [] : this.warnings;
     return [

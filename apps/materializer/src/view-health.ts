@@ -60,7 +60,8 @@ export class ViewHealth {
     this.streamLog = new StreamProblemLog(machine.clock, (line) => new Logger('Views').warn(line));
   }
 
-  start(health: HealthRegistry): void {
+  /** `isDue` tells whether a topic is about to be created. */
+  start(health: HealthRegistry, isDue: (topic: string) => boolean): void {
     const { views, catalog } = this;
     const { beats, cluster, localNode } = this.ports;
     health.register('view-lag', () => this.checkLag());
@@ -72,9 +73,18 @@ export class ViewHealth {
     health.register('projections', () => sharedCheck(views.declaredProblems.map(({ detail }) => detail)));
     if (beats && cluster && !localNode)
       health.register('replicas', () => takeoverCheck(beats, cluster.describe().nodes));
-    beats?.problemSources.add(() => this.problems);
+    beats?.problemSources.add(() => this.problems.filter((each) => !this.awaitsTopic(each, isDue)));
     this.ping();
     this.logProblems();
+  }
+
+  /** The status keeps a node's problems until its next report, so it would name this one when the view already answers. */
+  private awaitsTopic({ code, view }: NodeProblem, isDue: (topic: string) => boolean): boolean {
+    if (code !== 'view-rejected') return false;
+    const { topic, derived, stream } = this.views.declared.get(view)?.report?.().description ?? {};
+    const sources = [topic, ...(derived?.sources ?? []).map((source) => source.topic)];
+    const targets = [derived?.publishTo?.topic, stream?.to, stream?.lateTo];
+    return [...sources, ...targets].some((name) => name !== undefined && isDue(name));
   }
 
   private logProblems(): void {

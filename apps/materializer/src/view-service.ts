@@ -46,7 +46,7 @@ export class ViewService implements OnModuleInit {
   async onModuleInit(): Promise<void> {
     const { host } = this;
     const { options, metrics, stop } = this.platform;
-    this.viewHealth.start(this.health);
+    this.viewHealth.start(this.health, (topic) => this.creation?.isDue(topic) === true);
     stop.at('services', reportMetrics(metrics, host));
     if (host.intake !== null) stop.at('services', reportIntakeMetrics(metrics, host.intake));
     this.followFiles();

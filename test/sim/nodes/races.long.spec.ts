@@ -108,3 +108,26 @@ test(
     expect(ended).toMatchObject({ code: 0, stderr: '' });
   }),
 );
+
+test(
+  'the status of a new cluster names the view whose topic nobody declares, and none whose topics are being created',
+  onSeededNodes(async (cluster) => {
+    const views = `
+      import { z } from 'zod';
+      import { table, topic } from 'tideline/views';
+      ${Array.from({ length: 8 }, (_, n) => `export const t${n} = topic('t${n}', { value: z.int() });`).join('')}
+      const products = topic('products', { value: z.object({ price: z.int() }) });
+      export const prices = table(products).view({ name: 'prices', version: 1 });
+      export const lost = table('absent').view({ name: 'lost', version: 1 });`;
+    // The nodes must report while they create the topics.
+    cluster.simulation.network.weather.delayMsMax = 80;
+    const [node] = [0, 1, 2].map((n) => cluster.launch(`node-${n + 1}`, n, [cluster.join(0, 1, 2)], views));
+    const seen = new Set<string>();
+    for (let looks = 0; looks < 20; looks++, await pause(250)) {
+      const status = await ask<Partial<Cluster>>(node, '/v1/cluster').catch(() => null);
+      for (const { code, detail } of status?.json.problems ?? [])
+        if (code === 'view-rejected') seen.add(/view (\w+) is not hosted/.exec(detail)![1]);
+    }
+    expect([...seen]).toEqual(['lost']);
+  }),
+);
