@@ -24,6 +24,23 @@ const hasRecords = async (client: TidelineClient, topic: string, partition: numb
   return false;
 };
 
+/** Returns the warnings that follow from the declarations alone. `partitionsOf` knows the topics that exist already. */
+const adviceOn = ({ topics }: Release, partitionsOf: (topic: string) => number | undefined): DatabaseFinding[] =>
+  topics.flatMap(({ name, postgres, onError, settings }) => {
+    const partitions = partitionsOf(name) ?? settings.partitions ?? 1;
+    const details = [
+      postgres?.table !== undefined &&
+        onError !== 'halt' &&
+        `its views answer without a row of table ${postgres.table} that does not fit, as after a migration. Add onError: 'halt' to the topic, so that their reads fail instead`,
+      postgres?.into !== undefined &&
+        partitions > 1 &&
+        `its ${partitions} partitions are written separately, so table ${postgres.into} can show a part of a transaction. With one partition, only a large change shows in parts`,
+    ];
+    return details
+      .filter((detail) => detail !== false)
+      .map((detail) => ({ topic: name, detail, sql: null, stops: false }));
+  });
+
 /** Completes the given options with those that a node would have here. @throws (rejects) TidelineError `bad-option` */
 export const databaseOf = async (
   given: DatabaseOptions,
@@ -41,6 +58,8 @@ export const databaseTrialOf = async (release: Release, given: DatabaseOptions):
   const { url, slot } = await databaseOf(given);
   if (url === null) {
     process.stderr.write('tideline: PostgreSQL is not checked without --postgres\n');
+    for (const { topic, detail } of adviceOn(release, () => undefined))
+      process.stderr.write(`tideline: warning: ${terminalText(`topic ${topic}: ${detail}`)}\n`);
     return null;
   }
   return async (client) => {
@@ -65,7 +84,8 @@ export const databaseTrialOf = async (release: Release, given: DatabaseOptions):
         'it has records of other writers, or from before its removal from the intake, so it will not follow PostgreSQL: declare a new topic';
       if ((await Promise.all(written)).includes(true)) taken.push({ topic: name, detail, sql: null, stops: true });
     }
-    return { ...report, findings: [...report.findings, ...taken] };
+    const advice = adviceOn(release, (topic) => existing.find(({ name }) => name === topic)?.partitions.length);
+    return { ...report, findings: [...report.findings, ...taken, ...advice] };
   };
 };
 

@@ -11,7 +11,7 @@ import { untilTrue } from '../../support/until-true.js';
 import { rest } from '../backup/shop.js';
 import { BANK_SQL, bankViewsFile, expectEventsOf, expectRowsOf, moveIn, projectFolder } from './bank.js';
 
-const NOTES = `export const notes = topic('notes', { value: z.object({ text: z.string() }), postgres: { table: 'Back "Office".No:tes' } });`;
+const NOTES = `export const notes = topic('notes', { value: z.object({ text: z.string() }), postgres: { table: 'Back "Office".No:tes' }, onError: 'halt' });`;
 const NOTES_SQL = `
   CREATE SCHEMA "Back ""Office""";
   CREATE TABLE "Back ""Office"""."No:tes" (id int PRIMARY KEY, text text NOT NULL);
@@ -67,7 +67,7 @@ const viewsOf = (...bindings: string[]): string => {
   const path = join(projectFolder(), 'views.ts');
   const value = 'z.object({ cents: z.int() })';
   const topics = bindings.map(
-    (each, i) => `export const t${i} = topic('t${i}', { value: ${value}, postgres: ${each} });`,
+    (each, i) => `export const t${i} = topic('t${i}', { value: ${value}, onError: 'halt', postgres: ${each} });`,
   );
   writeFileSync(path, ["import { topic } from 'tideline/views';", "import { z } from 'zod';", ...topics].join('\n'));
   return path;
@@ -75,7 +75,7 @@ const viewsOf = (...bindings: string[]): string => {
 
 const billsOf = (fields: string): string => {
   const path = join(projectFolder(), 'views.ts');
-  const bills = `export const bills = topic('bills', { value: z.object({ ${fields} }), postgres: { table: 'bills' } });`;
+  const bills = `export const bills = topic('bills', { value: z.object({ ${fields} }), postgres: { table: 'bills' }, onError: 'halt' });`;
   writeFileSync(path, ["import { topic } from 'tideline/views';", "import { z } from 'zod';", bills].join('\n'));
   return path;
 };
@@ -122,7 +122,10 @@ const billsOf = (fields: string): string => {
     await paste(first.stdout);
     await server.restart();
     const ready = `-- PostgreSQL at 127.0.0.1:${server.port}/postgres is ready\n`;
-    expect(await dryRunWithoutNode(...args)).toMatchObject({ code: 0, stdout: ready });
+    expect(await dryRunWithoutNode(...args)).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(`^${ready}-- warning: topic accounts: .*onError.*\n$`),
+    });
     expect(await server.sql(TRACES)).toEqual([{ publications: '1', slots: '0' }]);
 
     const cluster = await startRealCluster({ nodes: 1, given: { ...given, views } });
@@ -276,6 +279,22 @@ const billsOf = (fields: string): string => {
       { topic: 't3', detail: 'table absent does not exist', sql: null, stops: true },
     ]);
     expect(await server.sql(TRACES, undefined, url)).toMatchObject([{ publications: '0' }]);
+  });
+
+  test('recommends a halt for a followed table, and warns that several partitions fill a table in parts', async () => {
+    const url = await server.createDatabase();
+    const sql = `CREATE TABLE good (id int PRIMARY KEY, cents int NOT NULL); CREATE TABLE sums (key text PRIMARY KEY, cents int)`;
+    await server.sql(sql, undefined, url);
+    const views = viewsOf("{ table: 'good' }", "{ table: 'good' }", "{ into: 'sums' }, partitions: 4");
+    writeFileSync(views, readFileSync(views, 'utf8').replace("onError: 'halt', ", ''));
+    const { code, stdout } = await dryRunWithoutNode(views, '--postgres', url, '--postgres-slot', 'advice');
+    expect([code, stdout.match(/(?<=^-- warning: topic ).*/gm)]).toEqual([
+      0,
+      [
+        expect.stringMatching(/^t0: .* table good .* Add onError: 'halt' to the topic/),
+        expect.stringMatching(/^t2: its 4 partitions .* table sums can show a part .* a large change/),
+      ],
+    ]);
   });
 
   test("warns of a null and of an enum's label that the schema refuses", async () => {

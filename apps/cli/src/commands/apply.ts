@@ -128,6 +128,7 @@ has and the new one drops, and of an upgrade by which an old instance's update w
 With a database, a dry run also checks PostgreSQL's version and settings, the role's rights, the
 publication, and the tables' keys and columns. It changes nothing there. It prints what is missing as a
 script for psql, in which all other lines are comments, and the exit code is 1 if that stops a topic.
+It only warns of a followed table without onError: 'halt', and of an into topic with several partitions.
 The script has rights only for Tideline's own role, whose name or comment is "tideline".
 This needs no node, but the exit code is also 1 if --address or TIDELINE_ADDRESS names one that does
 not answer.`,
