@@ -104,9 +104,12 @@ export interface TopicOptions extends GivenTopicSettings {
    *
    * - A derived view refuses reads with `view-halted` while any of its steps fails for a row, and publishes nothing meanwhile. It goes on
    *   when the row, the schema or the code is mended.
-   * - A projection, a stream and an aggregate of events stop at the first record that fails, until the code takes it or
-   *   `tideline view skip` passes it. They keep their states, and the events that they have skipped before, when you add the option.
+   * - It also halts while the intake of PostgreSQL leaves out a row of the table. Default reads of the topic itself and of its projections
+   *   then fail too. Consumers and streams go on, and get a deletion if that row had an entry.
+   * - A projection, a stream and an aggregate of events stop at the first record that fails, until the schema or the code takes it. A later
+   *   record of its key does not help. They keep their states when you add the option.
    * - A view with `onError: 'dead-letter'` leaves rows out as usual, unless it reads another view that has halted.
+   * - The option does not concern the gaps of a topic that follows an outbox or Kafka, which the status reports.
    */
   readonly onError?: 'dead-letter' | 'halt';
 }
