@@ -164,7 +164,7 @@ export const MUTANTS = {
   'publish-from-lagging-view': [
     {
       file: 'apps/materializer/src/derived/view-publisher.js',
-      find: 'isTakeover ? LATEST : AS_IT_IS',
+      find: 'isTakeover || view.dataflow.followsClock ? LATEST : AS_IT_IS',
       replace: 'AS_IT_IS',
     },
   ],

@@ -51,9 +51,9 @@ export const STREAM_MUTANTS = {
   'barrier-before-drain': [
     {
       file: UPSTREAM,
-      find: 'const answer = this.drain(topics, timeoutMs).then(',
+      find: 'const answer = this.drainAll(topics, timeoutMs).then(',
       replace:
-        'const early = read(timeoutMs); read = ()=>early; const answer = early.then(()=>this.drain(topics, timeoutMs)).then(',
+        'const early = read(timeoutMs); read = ()=>early; const answer = early.then(()=>this.drainAll(topics, timeoutMs)).then(',
     },
   ],
   'drain-one-hop': [{ file: UPSTREAM, find: 'await this.drainTopic(writer.source, run);', replace: ';' }],
