@@ -7,7 +7,6 @@ import { Expiries } from './expiries.js';
 import { Fingerprints, fingerprintOf } from './fingerprints.js';
 import { Operator, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
 import { MAP_ENTRY_BYTES, assertStorable, heapBytesOf, textBytes } from './rows.js';
-import type { DuringStep } from './steps.js';
 
 /** The heap of a kept row's wrapper, with its three times. */
 const KEPT_BYTES = 112 + MAP_ENTRY_BYTES;
@@ -26,7 +25,8 @@ interface KeptRow extends Span, TimedRow {
 }
 
 export interface DuringOptions {
-  readonly step: DuringStep;
+  /** The user's function. */
+  readonly bounds: (row: unknown, key: string) => unknown;
   readonly failures: StepFailures;
   /** Whether the time of each row is a log time. A stream dates its states by its own time, which can be ahead. */
   readonly hasLogTimes: boolean;
@@ -162,7 +162,7 @@ export class During extends Operator implements Sink {
 
   /** The estimate is made inside the user's call, since it refuses a row that contains itself. */
   private readonly measure = (row: unknown, key: string): Span & Pick<KeptRow, 'rowBytes'> => {
-    const { from, until } = spanOf(this.options.step.bounds(row, key));
+    const { from, until } = spanOf(this.options.bounds(row, key));
     return { from, until, rowBytes: this.canGet ? 0 : heapBytesOf(row) };
   };
 
