@@ -225,10 +225,13 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
   test("give SQL's answers, take a new label, and name the remedy for a value that they cannot hold", async () => {
     await db.sql(SHOP_SQL);
     const { stdout } = await printedBy(() => main(['node', 'tideline', 'declare', '--postgres', db.url]));
-    const indexed = stdout.replace(
-      "postgres: { table: 'items' },",
-      "$& by: [['culture', 'at'], ['price'], ['due'], ['stamps'], ['likes', 'cash'], ['coins']],",
-    );
+    const indexed = stdout
+      .replace("{ table: 'shifts', keys: 'fields' },", "$& by: [['at'], ['team', 'at']],")
+      .replace("{ table: 'days' },", "$& by: [['day']],")
+      .replace(
+        "postgres: { table: 'items' },",
+        "$& by: [['culture', 'at'], ['price'], ['due'], ['stamps'], ['likes', 'cash'], ['coins']],",
+      );
     const items = await follow(indexed, SHOP_VIEWS);
     const { client, url } = db.node;
     expect(await db.dryRun([items])).toEqual([]);
@@ -271,6 +274,18 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
     }
     for (const where of [{ at: '2026-03-01' }, { price: '9.5' }, { coins: '0' }, { cash: '$0.00' }, { likes: '9' }])
       await expect(client.view('items').find({ where })).rejects.toMatchObject({ code: 'bad-request' });
+    for (const [view, where, count] of [
+      ['shifts', { at: { gte: '2026-03-02T00:00:00.000000Z' } }, 1],
+      ['shifts', { team: 'a   ', at: { startsWith: '2026-03' } }, 2],
+      ['days', { day: ['2026-03-01', 'infinity'] }, 1],
+    ] as const)
+      expect((await client.view(view).find({ where })).total).toBe(count);
+    for (const [view, where] of [
+      ['shifts', { at: { gte: first } }],
+      ['shifts', { team: { not: ['a   ', 'a'] } }],
+      ['days', { day: first.toISOString() }],
+    ] as const)
+      await expect(client.view(view).find({ where })).rejects.toThrow('so give one of that form');
     // The document has this id only if zod gives a JSON Schema.
     expect(await (await fetch(`${url}/openapi.json`)).text()).toContain('urn:tideline:topic:items');
 

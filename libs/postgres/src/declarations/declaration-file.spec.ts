@@ -90,7 +90,7 @@ test.each<[string, number[], string, string]>([
   ['money', [], 'pgMoney', 'z.string()'],
   ['date', [], 'pgDate', 'pgDayText'],
   ['timestamp', [], 'pgDate', 'pgTimeText'],
-  ['bpchar', [6], 'pgChar', 'z.string()'],
+  ['bpchar', [6], 'pgChar', 'pgCharText(6)'],
 ])(
   'a column of the type %s %j is %s, and %s in a key or at either end of a foreign key',
   (type, sizes, natural, kept) => {

@@ -68,6 +68,8 @@ const scalarSchemaOf = (column: DescribedColumn, isKey: boolean, preamble: Pream
   if (column.labels.length > 0) return `${preamble.use('pgEnum')}(${preamble.labelsOf(column.type, column.labels)})`;
   const kind = kindOf(column);
   if (kind === 'float') return preamble.use('pgNumber');
+  if (column.type === 'bpchar' && column.sizes.length > 0 && keepsText(column, isKey))
+    return `${preamble.use('pgCharText')}(${column.sizes[0]})`;
   const defined = definedSchemaOf(column, isKey);
   if (defined !== undefined) return preamble.use(defined);
   return { boolean: 'z.boolean()', integer: 'z.int()', json: 'z.unknown()', text: 'z.string()' }[kind];

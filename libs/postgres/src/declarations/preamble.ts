@@ -103,9 +103,15 @@ export const pgRank = <Label extends string>(labels: readonly Label[], label: La
  */
 export const pgDecimal: z.ZodType<PgDecimal, string> = z.string();
 export type PgDecimal = DecimalText & { readonly noOrderBy?: true };`,
+  pgKeyText: `
+/** A text of a key or a foreign key. With this note, find refuses a value of another form, which would match the wrong rows. */
+export const pgKeyText = (form: RegExp, example: string) => z.string().meta({ 'x-form': form.source, examples: [example] });`,
+  pgCharText: `
+/** A char(n) in a key or a foreign key, with the spaces that fill it. To join or find it by a shorter text, give pgPadded(text, n). */
+export const pgCharText = (length: number) => pgKeyText(new RegExp('^.{' + length + '}$'), pgPadded('a', length));`,
   pgDayText: `
 /** A date in a key or a foreign key, as the text '2026-03-01'. To compare, join or find it by a Date, give pgDayOf(date). */
-export const pgDayText = z.string() as unknown as z.ZodType<PgDayText, string>;
+export const pgDayText = pgKeyText(/-\\d\\d( BC)?$|infinity$/, '2026-03-01') as unknown as z.ZodType<PgDayText, string>;
 export type PgDayText = \`\${number}-\${number}-\${number}\`;
 export const pgDayOf = (date: Date) => date.toISOString().slice(0, 10) as PgDayText;`,
   pgTimeText: `
@@ -113,7 +119,7 @@ export const pgDayOf = (date: Date) => date.toISOString().slice(0, 10) as PgDayT
  * A time in a key or a foreign key, as the text '2026-03-01T07:10:11.000000Z'. To compare, join or find it by a Date,
  * give pgTimeOf(date). The text of toISOString() has three decimal places, so it is never equal, and sorts wrongly.
  */
-export const pgTimeText = z.string().brand<'pgTimeText'>();
+export const pgTimeText = pgKeyText(/\\.\\d{6}Z$|^\\d{5}| BC$|infinity$/, '2026-03-01T07:10:11.000000Z').brand<'pgTimeText'>();
 export const pgTimeOf = (date: Date) => date.toISOString().replace('Z', '000Z') as z.output<typeof pgTimeText>;`,
   pgNumericKey: `
 /**
@@ -177,6 +183,9 @@ const NEEDS: Partial<Record<DefinedName, readonly DefinedName[]>> = {
   pgMoney: ['pgRefusal'],
   pgDate: ['pgRefusal'],
   pgEnum: ['pgRank'],
+  pgCharText: ['pgKeyText', 'pgPadded'],
+  pgDayText: ['pgKeyText'],
+  pgTimeText: ['pgKeyText'],
   pgNumericKey: ['pgDecimal'],
 };
 

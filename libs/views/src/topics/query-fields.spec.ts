@@ -62,3 +62,14 @@ test.each([
 ])('the condition %j of a unique is refused, since it would exempt every row or none', (where, problem) => {
   expect(() => topic('t', { value: booking, unique: [{ fields: 'code', where }] } as never)).toThrow(problem);
 });
+
+test('a field that states the form of its texts refuses a whole value of another form, and takes any part', () => {
+  const code = z.string().meta({ 'x-form': '^.{4}$', examples: ['a   '] });
+  const value = z.object({ code: code.nullable() });
+  for (const condition of ['😀/  ', null, { startsWith: 'e' }, { not: { contains: 'e' } }])
+    expect(check(value, { where: { code: condition } })).not.toThrow();
+  for (const condition of ['en', ['de  ', 'en'], { gt: 'en' }, { not: { lte: 'en' } }])
+    expect(check(value, { where: { code: condition } })).toThrow(
+      'such as "a   ", so give one of that form, and not "en"',
+    );
+});

@@ -25,13 +25,21 @@ const problemOf = (choices: readonly OutputSchema[], values: readonly FieldValue
   return `has the type ${[...new Set(choices.map(({ type }) => type))].join(' or ')}, and not ${typeof values[0]}`;
 };
 
+/** These operators take a whole value, and the others a part of a text. */
+const WHOLE_OPERATORS = ['equals', ...COMPARISONS] as const;
+const OPERATORS = [...WHOLE_OPERATORS, 'startsWith', 'contains'] as const;
+
 /** Returns the lists of values of which at least one must have the field's type. */
-const operandsOf = (condition: CheckedCondition): (readonly FieldValue[])[] => {
+const operandsOf = (
+  condition: CheckedCondition,
+  operators: readonly (typeof OPERATORS)[number][] = OPERATORS,
+): (readonly FieldValue[])[] => {
   if (isValueList(condition)) return [condition];
-  const single = (['equals', ...COMPARISONS, 'startsWith', 'contains'] as const).flatMap(
-    (name) => condition[name] ?? [],
-  );
-  return [...[...single, ...(condition.all ?? [])].map((value) => [value]), ...operandsOf(condition.not ?? [])];
+  const single = operators.flatMap((name) => condition[name] ?? []);
+  return [
+    ...[...single, ...(condition.all ?? [])].map((value) => [value]),
+    ...operandsOf(condition.not ?? [], operators),
+  ];
 };
 
 /** A misspelt value of an enum would exclude nothing, so a deletion would take every row. */
@@ -41,6 +49,19 @@ const excludedProblem = (choices: readonly OutputSchema[], { not = [] }: Checked
   const known = texts.flatMap((each) => each.enum!);
   const isWrong = not.some((value) => typeof value === 'string' && !known.includes(value));
   return isWrong ? `never has a value that not excludes; its values are ${known.slice(0, 50).join(', ')}` : null;
+};
+
+/** A text of another form would compare wrongly, as a time with three decimal places does with one that has six. */
+const formProblem = (choices: readonly OutputSchema[], condition: CheckedCondition): string | null => {
+  const { 'x-form': form, examples = [] } = choices.find((each) => each['x-form'] !== undefined) ?? {};
+  if (form === undefined) return null;
+  const pattern = new RegExp(form, 'su');
+  const wrong = operandsOf(condition, WHOLE_OPERATORS)
+    .flat()
+    .find((value) => typeof value === 'string' && !pattern.test(value));
+  return wrong === undefined
+    ? null
+    : `has texts such as ${JSON.stringify(examples[0])}, so give one of that form, and not ${JSON.stringify(wrong).slice(0, 64)}`;
 };
 
 const unknownFieldProblem = (schema: OutputSchema, field: string): string => {
@@ -69,6 +90,7 @@ export const checkFields = (
     const problem = [
       choices.length === 0 ? unknownFieldProblem(schema, field) : null,
       ...operandsOf(condition).map((values) => problemOf(choices, values)),
+      formProblem(choices, condition),
       isValueList(condition) || condition.mode !== undefined ? null : excludedProblem(choices, condition),
     ].find((each) => each !== null);
     if (problem !== undefined)

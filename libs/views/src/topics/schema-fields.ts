@@ -15,6 +15,9 @@ export interface OutputSchema {
   readonly oneOf?: readonly OutputSchema[];
   readonly enum?: readonly unknown[];
   readonly isDate?: true;
+  /** The pattern of the texts with which a query may compare the field. `tideline declare` prints it, with an example, for keys. */
+  readonly 'x-form'?: string;
+  readonly examples?: readonly unknown[];
 }
 
 /** Describes what readers get of a schema, or returns null if its validator cannot. */
