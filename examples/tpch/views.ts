@@ -103,7 +103,7 @@ export const q3 = lines
   .groupBy(({ l_orderkey, o_orderdate, o_shippriority }) => ({ l_orderkey, o_orderdate, o_shippriority }))
   .aggregate({ revenue: sum((l) => l.revenue, PRODUCT) })
   .aggregate({ top: top(10, [(row) => row.revenue, asc((row) => row.o_orderdate), asc((row) => row.l_orderkey)]) })
-  .view({ name: 'q3', version: 2 });
+  .view({ name: 'q3', version: 1 });
 
 const isLate = (line: Line) => line.l_receiptdate > line.l_commitdate;
 const lateLines = lines.filter(isLate).map(({ l_orderkey, l_suppkey }) => ({ l_orderkey, l_suppkey }));
@@ -302,7 +302,7 @@ export const q18 = lines
   .aggregate({
     top: top(100, [(row) => row.o_totalprice, asc((row) => row.o_orderdate), asc((row) => row.o_orderkey)]),
   })
-  .view({ name: 'q18', version: 2 });
+  .view({ name: 'q18', version: 1 });
 
 const OFFERS = [
   { brand: 'Brand#24', containers: ['SM CASE', 'SM BOX', 'SM PACK', 'SM PKG'], sizeMax: 5, quantityMin: 3 },
