@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { MemoryRow } from '../../../../libs/kernel/src/testing/memory-database.js';
 import { untilTrue } from '../../../support/until-true.js';
 import { ask, call } from '../rest-calls.js';
@@ -160,6 +161,31 @@ test(
     sales.put({ n100: card(1) });
     expect(await sales.cents()).toBe(311);
     expect(await sales.publishedUpTo(311)).toEqual([300, 311]);
+  }),
+);
+
+test(
+  'rows that are left out and mended while the intake is interrupted never change the published total',
+  onSales(async (sales) => {
+    const { simulation, shop } = sales;
+    await sales.restart(viewsOf({ where: FILTER }), 3);
+    await sales.publishedUpTo(300);
+    const states: Record<string, MemoryRow | null>[] = [
+      { a: card(150), b: card(150), '': null },
+      { a: card(100), b: wallet(200), '': null },
+      { a: card(50), b: card(200), '': card(50) },
+    ];
+    for (let step = 1; step <= 40; step++) {
+      const state = simulation.pick(states);
+      sales.put(state);
+      await pause(simulation.upTo(60));
+      if (step === 20) await sales.runners[0]?.stop('SIGKILL');
+      else if (simulation.upTo(3) === 0) shop.database.breakSessions();
+      else if (step % 5 === 0)
+        expect(String(await sales.cents())).toMatch(state === states[0] ? /^300$/ : /^view-halted/);
+    }
+    sales.put({ ...states[0], c: card(1) });
+    expect(await sales.publishedUpTo(301)).toEqual([300, 301]);
   }),
 );
 
