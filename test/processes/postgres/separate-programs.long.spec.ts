@@ -3,20 +3,33 @@ import { cleanups } from '../../../libs/kernel/src/testing/index.js';
 import { runTideline } from '../../support/command-line.js';
 import { hasPostgres, startPostgres } from '../../support/postgres-server.js';
 import { startRealCluster } from '../../support/real-cluster.js';
+import { untilTrue } from '../../support/until-true.js';
 import { BANK_SQL, bankViewsFile, expectEventsOf, expectRowsOf, gapsOf, moveIn, untilFollowing } from './bank.js';
 
+const TAGS = `
+export const tags = topic('tags', { value: z.object({}), postgres: { table: 'tags' }, onError: 'halt' });
+export const tagged = table(tags).aggregate({ tags: count() }).view({ name: 'tagged', version: 1 });`;
+
 (hasPostgres('the intake of separate programs') ? test : test.skip)(
-  'another materializer takes the intake over from a killed one, and a separate gateway can remove it',
+  'another materializer takes the intake over from a killed one, views stay halted for a row that it leaves out, and a separate gateway can remove it',
   async () => {
     const server = await startPostgres();
-    await server.sql(BANK_SQL);
-    const given = { views: bankViewsFile(), postgres: server.url };
+    await server.sql(`${BANK_SQL}; CREATE TABLE tags (name text PRIMARY KEY); INSERT INTO tags VALUES ('new')`);
+    const given = { views: bankViewsFile(TAGS), postgres: server.url };
     const cluster = await startRealCluster({ nodes: 1, split: true, given });
     cleanups.push(() => cluster.stop().then(() => server.stop()));
     const [{ basePort: port, nativeAddress }] = cluster.launcher.gateways;
     await untilFollowing(port);
     await moveIn(server, 1, 50);
     await expectRowsOf(server, port);
+    const textOf = async (view: string) =>
+      (await fetch(`http://127.0.0.1:${port}/v1/views/${view}/entries/all`)).text();
+    const expectHalts = async (): Promise<void> => {
+      for (const view of ['tagged', 'tags']) expect(await textOf(view)).toMatch(/has halted: topic tags .* is empty/);
+    };
+    await untilTrue('the count of tags', async () => (await textOf('tagged')) === '{"tags":1}');
+    await server.sql("INSERT INTO tags VALUES ('')");
+    await expectHalts();
 
     const materializers = cluster.launcher.processes.filter(({ app }) => app === 'materializer');
     const runs = async ({ url }: { url: string }) =>
@@ -27,8 +40,10 @@ import { BANK_SQL, bankViewsFile, expectEventsOf, expectRowsOf, gapsOf, moveIn, 
     await expectRowsOf(server, port);
     await expectEventsOf(server, port);
     expect(await gapsOf(port)).toEqual([]);
+    await expectHalts();
 
     expect(await runTideline(['--address', nativeAddress, 'intake', 'remove', '--yes'])).toMatchObject({ code: 0 });
     expect(await server.sql('SELECT slot_name FROM pg_replication_slots')).toEqual([]);
+    await untilTrue('the end of the halt', async () => (await textOf('tagged')) === '{"tags":1}');
   },
 );
