@@ -26,9 +26,9 @@ export const count: CountAggregate = (...given: unknown[]): Aggregate<unknown, n
     : { kind: 'count', of: () => 0 };
 
 /**
- * The text of a decimal number, as an exact `sum` gives it, and as `tideline declare` types a `bigint` or a long `numeric`. Texts sort by
- * their characters, so `'9'` would come after `'10'`. The compiler therefore refuses this type in `min`, `max` and an order, unless you
- * give `{ numeric: true }`. At run time it is a plain string.
+ * The text of a decimal number, as an exact `sum` gives it, and as `tideline declare` types a `bigint` or a long `numeric` in a key. Texts
+ * sort by their characters, so `'9'` would come after `'10'`. The compiler therefore refuses this type in `min`, `max` and an order,
+ * unless you give `{ numeric: true }`. At run time it is a plain string.
  */
 export type DecimalText = string & {
   readonly decimalText?: 'sorts by its characters, unless you give { numeric: true }';
