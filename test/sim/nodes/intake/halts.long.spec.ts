@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { MemoryRow } from '../../../../libs/kernel/src/testing/memory-database.js';
+import type { MemoryRow } from '../../../../libs/kernel/src/testing/index.js';
 import { untilTrue } from '../../../support/until-true.js';
 import { ask, call } from '../rest-calls.js';
 import { onSeededNodes } from '../seeded-cluster.js';
