@@ -2,6 +2,8 @@ import { JSON_DEPTH_MAX } from '#kernel';
 import { isLenient } from './boundary.js';
 
 const TOO_DEEP = Symbol('too deep');
+/** The global `Date` is later replaced by a proxy (record-clock.ts), which takes three times as long to make a date. */
+const PlainDate = Date;
 
 const copyWithin = (value: unknown, depth: number): unknown => {
   if (typeof value !== 'object' || value === null) return value;
@@ -18,7 +20,7 @@ const copyWithin = (value: unknown, depth: number): unknown => {
 
 /** An instance of the user's own class may have private fields, which no copy has. So it stays shared. */
 const copyOfInstance = (value: object, depth: number): unknown => {
-  if (value instanceof Date) return new Date(value.getTime());
+  if (value instanceof PlainDate) return new PlainDate(value.getTime());
   if (value instanceof Set) return new Set(Array.from(value, (item) => copyWithin(item, depth)));
   if (value instanceof Map) return new Map(Array.from(value, ([key, item]) => [key, copyWithin(item, depth)]));
   return Buffer.isBuffer(value) ? Buffer.from(value) : value;
