@@ -191,7 +191,10 @@ export interface DerivedViewOptions<Row = unknown, Lookups extends string = stri
   /** Secondary lookups by name. */
   readonly indexes?: Readonly<Record<Lookups, IndexFunction<Row>>>;
   readonly sorted?: Readonly<Record<Sorted, SortFunction<Row>>>;
-  /** The response to a row that cannot be computed: `dead-letter` (default) leaves it out, `halt` refuses reads while there is one. */
+  /**
+   * The response to a row that cannot be computed: `dead-letter` leaves it out, `halt` refuses reads while there is one. The default is
+   * `halt` if a topic that the view reads has that option, and otherwise `dead-letter`.
+   */
   readonly onError?: 'dead-letter' | 'halt';
   /**
    * Spreads the view over the partitions and hosts of its first source. Such a view cannot feed another one. A join then reads its own left

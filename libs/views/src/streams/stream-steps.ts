@@ -144,8 +144,8 @@ export interface StreamOptions {
   /** Where the stream's first version begins. Default: at the start of the retained log. */
   readonly from?: ViewStart;
   /**
-   * The response to a function that throws: `dead-letter` (default) skips the event and lists it. With `halt`, or while the list is full,
-   * the stream pauses at it until the code or the row of its lookup is corrected.
+   * The response to a function that throws: `dead-letter` skips the event and lists it. With `halt`, or while the list is full, the stream
+   * pauses at it until the code or the row of its lookup is corrected. The default is `halt` if a topic that the stream reads has that option.
    */
   readonly onError?: 'dead-letter' | 'halt';
   /**

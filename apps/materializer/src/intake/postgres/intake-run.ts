@@ -325,9 +325,9 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
     const fence = async ({ target, lacksRows, stored: { follows, fingerprint } }: RunTopic): Promise<void> => {
       const isTable = follows.kind === 'table';
       target.hasSeals = level >= LEVEL_OF.wholeCuts;
-      target.hasMarks = level >= LEVEL_OF.lackingRows;
+      target.hasLackFlags = level >= LEVEL_OF.lackingRows;
       await target.fence({ isTable });
-      await target.correctMarks(lacksRows);
+      await target.correctLackFlags(lacksRows);
       // The views learn of it now, since the source may be away for long.
       if (isRestored || (isTable && fingerprint === null)) await target.unseal();
     };

@@ -38,7 +38,7 @@ export interface PostgresIntakeParts extends Omit<RunParts, 'followsOf' | 'filte
 export class PostgresIntake {
   private readonly loop: RestartLoop<IntakeRun>;
   private lastShown: IntakeRun | null = null;
-  /** The bound topics with their declarations, and whether all nodes know seals and marks. A change restarts the run. Null while it is another node's turn. */
+  /** The bound topics with their declarations, and whether all nodes know seals and their flags. A change restarts the run. Null while it is another node's turn. */
   private basis: string | null = null;
   /** The callers who wait for the end of the next attempt. */
   private readonly awaitingNext: ((end: Promise<RunEnd>) => void)[] = [];

@@ -60,16 +60,16 @@ export const recordOf = ({ key, value, type }: TextRecord, timestamp: number): R
  *     rank 2P       all transactions before position P       time: the timestamp of its last record
  *     rank 2P + 1   also the first part of the one at P      time: the count of the last change in that part
  *
- * While a partition is unsealed (seals.ts), its rank has `UNSEALED_RANK` added, and while it is *marked* as lacking rows, `LACKING_RANK`.
+ * While a partition is unsealed (seals.ts), its rank has `UNSEALED_RANK` added, and while its topic lacks rows, the flag `LACKING_RANK`.
  */
 export class PostgresTarget extends IntakeTarget {
   readonly partitions = this.writers.map((_, partition) => partition);
   /** Whether appends leave their partitions unsealed. A run sets it if all nodes know seals. */
   hasSeals = false;
-  /** Whether partitions may be marked. A run sets it if all nodes know that flag. */
-  hasMarks = false;
-  /** Whether each partition is marked, or will be by its next batch. */
-  readonly isMarked = this.writers.map(({ bookmark }) => isLackingRank(bookmark!.rank));
+  /** Whether bookmarks may have `LACKING_RANK`. A run sets it if all nodes know that flag. */
+  hasLackFlags = false;
+  /** Whether each partition has `LACKING_RANK`, or gets it with its next batch. */
+  readonly isLacking = this.writers.map(({ bookmark }) => isLackingRank(bookmark!.rank));
   /** Whether each partition is unsealed, by its last acknowledged batch. */
   readonly isUnsealed = this.writers.map(({ bookmark }) => bookmark!.rank >= UNSEALED_RANK);
   /** The offset of this run's last batch in each partition that was no seal. */
@@ -119,7 +119,7 @@ export class PostgresTarget extends IntakeTarget {
   ): Promise<void> {
     const unseals = this.hasSeals && !needsNoSeal && (records.length > 0 || to !== undefined);
     const moved = unseals ? (to ?? this.placeOf(partition)) : to;
-    const place = moved && withLack(moved, this.isMarked[partition]);
+    const place = moved && withLack(moved, this.isLacking[partition]);
     await super.append(partition, records, unseals ? unsealed(place!) : place);
     this.noteEnd(partition);
   }
@@ -143,19 +143,19 @@ export class PostgresTarget extends IntakeTarget {
   }
 
   /**
-   * Unseals the partitions whose marks are wrong, so that no view shows a later state before their next seals. A mark is set at once, and
+   * Unseals the partitions whose flags are wrong, so that no view shows a later state before their next seals. A flag is set at once, and
    * taken away only by a seal: the next run must know of it if the row's mending is not appended. No append may be under way.
    */
-  async correctMarks(lacksRows: boolean): Promise<void> {
-    if (!this.hasMarks || !this.isMarked.includes(!lacksRows)) return;
+  async correctLackFlags(lacksRows: boolean): Promise<void> {
+    if (!this.hasLackFlags || !this.isLacking.includes(!lacksRows)) return;
     if (!lacksRows) return void (await this.unseal());
-    this.isMarked.fill(true);
+    this.isLacking.fill(true);
     await Promise.all(this.partitions.map((partition) => this.append(partition, [], this.placeOf(partition))));
   }
 
   async seal(partition: number, needs: Needs, { lacksRows }: { readonly lacksRows: boolean }): Promise<void> {
-    this.isMarked[partition] = this.hasMarks && lacksRows;
-    const encode = (next: Bookmark): Buffer => encodeSeal(needs, withLack(next, this.isMarked[partition]));
+    this.isLacking[partition] = this.hasLackFlags && lacksRows;
+    const encode = (next: Bookmark): Buffer => encodeSeal(needs, withLack(next, this.isLacking[partition]));
     this.noteMove(partition, await this.writers[partition].appendBatch(encode));
     this.isUnsealed[partition] = false;
   }

@@ -81,7 +81,7 @@ export class RunTopic implements StreamedTopic, SealedTopic {
   }
 
   get mayAwaitRows(): boolean {
-    return this.filter !== null || this.lacksRows || this.target.isMarked.includes(true);
+    return this.filter !== null || this.lacksRows || this.target.isLacking.includes(true);
   }
 
   get isStopped(): boolean {
@@ -135,7 +135,7 @@ export class RunTopic implements StreamedTopic, SealedTopic {
     this.savedGap = this.stored.gap;
     if (this.leftOut.needsCopy) this.miss(RETRY_LEFT_OUT);
     await this.run.state.save();
-    await this.target.correctMarks(this.lacksRows);
+    await this.target.correctLackFlags(this.lacksRows);
   }
 
   private noteMiss(reason: string): void {
