@@ -55,7 +55,7 @@ const compiled = async (tables: string, all: readonly Query[]) => {
   return { queries, exported: await exportsOf(folder, { tables, views: sourceOf(queries) }) };
 };
 
-/** A read may fail only for a value that no field holds, or for a total that no number holds. A new label is no reason. */
+/** A read may fail only for the odd row, or for a total that no number holds. A new label is no reason. */
 const mayRefuse = (error: unknown, { tables }: Query, { oddTable }: Stage): boolean =>
   isTidelineError(error) &&
   (tables.some((table) => table === oddTable) || error.message.includes('more digits than a number holds'));

@@ -25,7 +25,7 @@ export interface Table {
 export interface Stage {
   readonly name: string;
   readonly sql: string;
-  /** The table that has a value which no field holds, so that its readers may be refused. */
+  /** The table that has a row which no view can have, so that its readers may be refused. */
   readonly oddTable: Table | null;
 }
 
@@ -92,24 +92,15 @@ export class RandomTables {
     };
   }
 
-  /** The last child is empty at first, and another one at the end. In some seeds, one table has an odd value for one stage. */
+  /** The last child is empty at first, and another one at the end. One table has an odd row for one stage. */
   private randomStages(): Stage[] {
     const { dice, tables } = this;
-    const odd = dice.pick(
-      tables
-        .slice(0, -1)
-        .flatMap((table) =>
-          table.plain.flatMap((column) => (column.type.oddValues ?? []).map((value) => ({ table, column, value }))),
-        ),
-    );
+    const odd = this.oddity();
     const oddStage = dice.between(0, 2);
     const stage = (index: number, name: string, statements: string[]): Stage => {
-      const { table, column, value } = odd;
-      const set = `UPDATE ${table.name} SET ${column.name} =`;
-      if (index === oddStage) statements.push(`${set} ${quoted(value)} WHERE ${this.oneRowOf(table)}`);
-      if (index === oddStage + 1)
-        statements.push(`${set} ${this.valueOf(column)} WHERE ${column.name} = ${quoted(value)}`);
-      return { name, sql: statements.join(';\n'), oddTable: index === oddStage ? table : null };
+      if (index === oddStage) statements.push(odd.begin());
+      if (index === oddStage + 1) statements.push(odd.end());
+      return { name, sql: statements.join(';\n'), oddTable: index === oddStage ? odd.table : null };
     };
     const first = stage(0, 'the first copy', [
       TYPES_SQL,
@@ -122,6 +113,31 @@ export class RandomTables {
     const second = stage(1, 'a new label and random writes', [migration, ...this.writes()]);
     const emptying = `${dice.pick(['DELETE FROM', 'TRUNCATE'])} ${dice.pick(tables.slice(PARENTS)).name}`;
     return [first, second, stage(2, 'further writes', [...this.writes(), emptying])];
+  }
+
+  /** Returns the statements that make and mend a row which no view can have: its key is empty, or no field holds one of its values. */
+  private oddity(): { table: Table; begin(): string; end(): string } {
+    const { dice, tables } = this;
+    const named = tables.find(({ key }) => key.length === 1 && key[0].type.values.includes(''));
+    if (named !== undefined && dice.chance(0.4))
+      return {
+        table: named,
+        begin: () => this.insert(named, ["''"]),
+        end: () => `DELETE FROM ${named.name} WHERE ${named.key[0].name} = ''`,
+      };
+    const { table, column, value } = dice.pick(
+      tables.flatMap((each) =>
+        each.plain.flatMap((field) =>
+          (field.type.oddValues ?? []).map((odd) => ({ table: each, column: field, value: quoted(odd) })),
+        ),
+      ),
+    );
+    const set = `UPDATE ${table.name} SET ${column.name} =`;
+    return {
+      table,
+      begin: () => `${set} ${value} WHERE ${this.oneRowOf(table)}`,
+      end: () => `${set} ${this.valueOf(column)} WHERE ${column.name} = ${value}`,
+    };
   }
 
   private writes(): string[] {
@@ -153,11 +169,11 @@ export class RandomTables {
     const { dice } = this;
     if (isNullable && dice.chance(0.25)) return 'NULL';
     if (type.family === 'enum' && this.hasLaterLabel && dice.chance(0.4)) return quoted(LATER_LABEL);
-    // No entry has an empty key.
+    // Only the odd row has an empty key.
     return quoted(dice.pick(type.values.filter((value) => !isKey || value !== '')));
   }
 
-  private insert(table: Table): string {
+  private insert(table: Table, keyValues?: readonly string[]): string {
     const serial = (this.lastSerials.get(table) ?? 0) + 1;
     this.lastSerials.set(table, serial);
     const { key, references, plain } = table;
@@ -168,7 +184,7 @@ export class RandomTables {
       }),
     );
     const values = [
-      ...(references.length === 0 ? key.map((column) => this.valueOf(column)) : [serial]),
+      ...(references.length === 0 ? (keyValues ?? key.map((column) => this.valueOf(column))) : [serial]),
       serial,
       ...referring,
       ...plain.map((column) => this.valueOf(column)),
