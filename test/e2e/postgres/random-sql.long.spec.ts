@@ -55,10 +55,12 @@ const compiled = async (tables: string, all: readonly Query[]) => {
   return { queries, exported: await exportsOf(folder, { tables, views: sourceOf(queries) }) };
 };
 
-/** A read may fail only for the odd row, or for a total that no number holds. A new label is no reason. */
+/** A total may be too long for a number, and `find` refuses a text that lacks the padding of a key. */
+const FAIR_REFUSAL = /more digits than a number holds|has texts such as "\w +"/;
+
+/** Any other refusal needs the odd row as its reason. A new label is none. */
 const mayRefuse = (error: unknown, { tables }: Query, { oddTable }: Stage): boolean =>
-  isTidelineError(error) &&
-  (tables.some((table) => table === oddTable) || error.message.includes('more digits than a number holds'));
+  isTidelineError(error) && (tables.some((table) => table === oddTable) || FAIR_REFUSAL.test(error.message));
 
 const reportOf = (seed: number, stage: Stage, { tables, ts, sql }: Query, detail: string): string =>
   [`seed ${seed}, after ${stage.name}`, ...new Set(tables.map(definitionOf)), ts, sql, detail].join('\n  ');

@@ -1,5 +1,5 @@
 /** Random queries, each as a chain of calls with a typed read, and as SQL. */
-import { DOUBLE, INTEGER, arrayOf, rowOf, type Field, type Typed } from './column-types.js';
+import { DOUBLE, INTEGER, arrayOf, isPadded, rowOf, type Field, type Typed } from './column-types.js';
 import type { Dice } from './dice.js';
 import { DIFFERENCES } from './differences.js';
 import {
@@ -168,7 +168,10 @@ export class RandomQueries {
 
   private withGroups(rows: Relation, other: Relation, [own, grouped]: readonly Field[]): Relation {
     const [mine, theirs] = joinedPairOf(fieldOf(own), fieldOf(grouped));
-    const group = outputOf(this.dice.name('group'), theirs);
+    // If the code trims a `varchar` to group by it, SQL must make the same groups.
+    const isTrimmed = isPadded(own.type) && grouped.type.sql.startsWith('varchar');
+    const sql = isTrimmed ? `rtrim(${theirs.sql})` : theirs.sql;
+    const group = outputOf(this.dice.name('group'), { ...theirs, sql });
     const groups = this.aggregated(other, [group], [this.count(), this.aggregate(other)]);
     const on = { ts: `(row) => ${nullableOf(mine)}`, sql: `${mine.sql} = other.${group.name}` };
     return this.combined(rows, groups, this.dice.pick(['join', 'leftJoin']), on);
