@@ -11,7 +11,9 @@ export const pgRefusal = (holder: string, remedy: string) => ({
   error: ({ input }: { input?: unknown }) =>
     input === null
       ? 'the column has null: add .nullable() to the field'
-      : holder + ' cannot hold ' + String(input).slice(0, 60) + ': declare the field as ' + remedy,
+      : input === undefined
+        ? 'the row lacks this field'
+        : holder + ' cannot hold ' + String(input).slice(0, 60) + ': declare the field as ' + remedy,
 });
 
 /**

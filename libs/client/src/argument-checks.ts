@@ -8,7 +8,11 @@ export const wrongKind = (what: string, given: unknown, advice: string): Tidelin
 export const isKey = (key: unknown): boolean => typeof key === 'string' || ArrayBuffer.isView(key);
 
 export const wrongKey = (key: unknown): TidelineError =>
-  wrongKind('the key', key, 'pass text, such as String(id), or bytes');
+  wrongKind(
+    'the key',
+    key,
+    `pass text, such as ${key instanceof Date ? 'date.toISOString()' : 'String(id)'}, or bytes`,
+  );
 
 const kindOf = (given: unknown): string => {
   if (given === null || given === undefined) return String(given);

@@ -67,6 +67,7 @@ const CREATE_POSITIONS =
 const typeOf = ({ types }: OutletField): string => {
   const known = types.filter((type) => JSON_TYPES.has(type));
   const isOnly = (...some: string[]): boolean => known.every((type) => some.includes(type));
+  if (types.includes('date') && isOnly('string')) return 'timestamptz';
   if (isOnly()) return 'jsonb';
   if (isOnly('string')) return 'text';
   if (isOnly('boolean')) return 'boolean';

@@ -3,8 +3,8 @@ import {
   acceptedValue,
   checkIndexable,
   checkNotGenerated,
+  earlierFieldsTestOf,
   followsPostgres,
-  postgresFieldsOf,
   withinSchemas,
   type DeclaredTopic,
 } from '#views';
@@ -86,10 +86,6 @@ const problemOf = (declared: DeclaredTopic, value: StoredValue): Problem | null 
   }
 };
 
-/** A followed row has all fields of its declaration, so one that lacks a field is of an earlier one. A copy of the table replaces it. */
-const isOfEarlierFields = (fields: readonly string[], { outcome, bytes }: StoredValue): boolean =>
-  outcome === 'unfit' && fields.some((field) => !bytes.includes(`${JSON.stringify(field)}:`));
-
 /** Returns whether an entry outlasts the copy that a changed `postgres.where` causes. Records stay in the log whatever the filter says. */
 const filterResultOf = (declared: DeclaredTopic, { outcome, record, key, bytes }: StoredValue): boolean | Problem => {
   if (outcome !== 'parsed' || record !== null) return true;
@@ -106,12 +102,12 @@ export const tryOnStoredData = async (
   const findings: DataFinding[] = [];
   const totals = { entries: 0, records: 0 };
   for (const declared of topics) {
-    const copied = declared.postgres?.table === undefined ? [] : postgresFieldsOf(declared).map(({ name }) => name);
+    const isOfEarlierFields = earlierFieldsTestOf(declared);
     for (const stored of scope === 'all' ? (['entries', 'records'] as const) : [scope]) {
       const found = new Map<Problem['action'], { count: number; note: string }>();
       let of = 0;
       const unread = await walkStoredValues(cluster, declared, stored, (value) => {
-        if (isOfEarlierFields(copied, value)) return;
+        if (value.outcome === 'unfit' && isOfEarlierFields(value.bytes)) return;
         const filtered = filterResultOf(declared, value);
         if (filtered === false) return;
         of++;

@@ -115,6 +115,7 @@ export { declaredFieldOf } from './topics/declared-field.js';
 export * from './topics/constraint-audit.js';
 export * from './topics/constraints.js';
 export * from './topics/deletion-query.js';
+export { earlierFieldsTestOf } from './topics/earlier-fields.js';
 export * from './topics/followed-topics.js';
 export { FILTER_THROWS, ROW_IS_UNFIT, TableFilter, type FilterProblem } from './topics/table-filter.js';
 export * from './topics/outlet-topics.js';

@@ -312,6 +312,9 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
       expect(await db.refusal('likes')).toContain(remedy);
       await db.sql(`UPDATE items SET ${column} = kept.${column} FROM kept WHERE kept.id = items.id`);
     }
+
+    await db.sql('ALTER TABLE shifts ALTER team TYPE varchar(10)');
+    expect(await db.refusal('on-shift')).toContain('if its column has a new type, run tideline declare again');
   });
 
   test('of the release 0.6.0 keep their texts, and their programs compile', async () => {

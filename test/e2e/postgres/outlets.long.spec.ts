@@ -250,6 +250,18 @@ test.each([
     await untilNames({ a: 'ann' }, 'reports.rows');
   });
 
+  test('prints a column of times for a date, and fills it', async () => {
+    const dated = z.object({ at: z.coerce.date().nullable(), all: z.array(z.coerce.date()) });
+    const days = topic('days', { value: dated, postgres: { into: 'days' } });
+    const connection = new PostgresConnection(db.url, { name: 'check' });
+    const [{ sql }] = await outletProblemsOf(connection, outletTopicsOf([days])).finally(() => connection.close());
+    expect(sql).toContain('"at" timestamptz, "all" jsonb');
+    await db.sql(sql!);
+    await db.follow([days]);
+    await put('a', { at: new Date(5000), all: [] }, 'days');
+    await until('select max(extract(epoch from at))::int from days', 5);
+  });
+
   test("gives way to the team's locks, and goes on after them and after a lost connection", async () => {
     await db.sql(tableOf('rows'));
     await db.follow([rows]);

@@ -23,7 +23,9 @@ export const pgRefusal = (holder: string, remedy: string) => ({
   error: ({ input }: { input?: unknown }) =>
     input === null
       ? 'the column has null: add .nullable() to the field'
-      : holder + ' cannot hold ' + String(input).slice(0, 60) + ': declare the field as ' + remedy,
+      : input === undefined
+        ? 'the row lacks this field'
+        : holder + ' cannot hold ' + String(input).slice(0, 60) + ': declare the field as ' + remedy,
 });`,
   pgBigint: `
 /** A bigint as a number. A value from 2^53 on is an error. */
@@ -92,7 +94,7 @@ export const pgEnum = <Label extends string>(labels: readonly Label[]) =>
  * So write max((row) => pgRank(labels, row.field)), and labels[rank] for the label.
  */
 export const pgRank = <Label extends string>(labels: readonly Label[], label: Label) => {
-  if (!labels.includes(label)) throw new Error('the label ' + label + ' is new: add it to the list of its enum');
+  if (!labels.includes(label)) throw new Error('the label ' + label + ' is new: add it to the list ' + labels.join(', '));
   return labels.indexOf(label);
 };`,
   pgDecimal: `
@@ -104,8 +106,15 @@ export const pgRank = <Label extends string>(labels: readonly Label[], label: La
 export const pgDecimal: z.ZodType<PgDecimal, string> = z.string();
 export type PgDecimal = DecimalText & { readonly noOrderBy?: true };`,
   pgKeyText: `
-/** A text of a key or a foreign key. With this note, find refuses a value of another form, which would match the wrong rows. */
-export const pgKeyText = (form: RegExp, example: string) => z.string().meta({ 'x-form': form.source, examples: [example] });`,
+/**
+ * A text of a key or a foreign key. A text of another form would match the wrong rows. So find refuses one, and a row that
+ * has one is an error, as after a migration has changed the column's type.
+ */
+export const pgKeyText = (source: RegExp, example: string) => {
+  const form = new RegExp(source, 'su');
+  const error = 'the text lacks the form of "' + example + '": if its column has a new type, run tideline declare again';
+  return z.string().refine((text) => form.test(text), { error }).meta({ 'x-form': form.source, examples: [example] });
+};`,
   pgCharText: `
 /** A char(n) in a key or a foreign key, with the spaces that fill it. To join or find it by a shorter text, give pgPadded(text, n). */
 export const pgCharText = (length: number) => pgKeyText(new RegExp('^.{' + length + '}$'), pgPadded('a', length));`,

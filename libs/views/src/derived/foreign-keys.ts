@@ -61,6 +61,6 @@ export const refusingDates =
     const given = on(row, key);
     if (!isValidDate(given)) return given;
     throw new TypeError(
-      "the keys of a followed table are PostgreSQL's texts, which no Date equals. Return such a text, as date.toISOString().slice(0, 10) does for a day, or compare two dates with joinMany",
+      "the keys of a followed table are PostgreSQL's texts, which no Date equals. Return such a text, with pgDayOf(date) or pgTimeOf(date) from the file that tideline declare prints",
     );
   };

@@ -15,7 +15,7 @@ export interface MendingListener {
 const remedyOf = ({ name, postgres }: DeclaredTopic): string =>
   postgres?.table === undefined
     ? `Correct or delete that entry, or mend the schema of topic ${name}`
-    : `Mend the schema of topic ${name} so that it takes that row of table ${confidential([name], postgres.table)}, unless the row is wrong`;
+    : `Mend the schema of topic ${name} so that it takes that row of table ${confidential([name], postgres.table)}, unless the row is wrong. After DROP NOT NULL, a field needs .nullable()`;
 
 /**
  * The keys of the source rows that do not fit their topic's schema. The view leaves them out although nobody has deleted them, so

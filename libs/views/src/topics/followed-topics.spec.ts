@@ -7,6 +7,7 @@ import { events, table } from '../derived/sources.js';
 import { count, sum } from '../derived/aggregate-calls.js';
 import { testViews } from '../derived/test-views.js';
 import { constraintsOf } from './constraints.js';
+import { earlierFieldsTestOf } from './earlier-fields.js';
 import { followedTopicOf } from './followed-topics.js';
 import type { Schema } from './schema.js';
 import { checkIndexable } from './topic-rows.js';
@@ -211,3 +212,21 @@ describe('a followed topic', () => {
     expect(views.rows(revenue)).toMatchObject({ ada: { cents: 7, orders: 1 } });
   });
 });
+
+test.each<[object, boolean]>([
+  [{ n: 1, text: '1', list: [] }, false],
+  [{ n: 1, text: '1' }, true],
+  [{ n: '9.50', text: '1', list: [] }, true],
+  [{ n: 1, text: 1, list: [] }, true],
+  [{ n: 1, text: '1', list: [['2']] }, true],
+  [{ n: '9007199254740993', text: '1', list: [] }, false],
+  [{ n: null, text: null, list: ['many'] }, false],
+])(
+  'a copy of the table replaces the stored row %j, whose amounts may have another form by now: %s',
+  (row, isReplaced) => {
+    const value = z.object({ n: z.number(), text: z.string(), list: z.array(z.int()) });
+    const isEarlier = (options: object) => earlierFieldsTestOf(unchecked({ value, ...options }));
+    const json = Buffer.from(JSON.stringify(row));
+    expect([isEarlier({ postgres: { table: 't' } })(json), isEarlier({})(json)]).toEqual([isReplaced, false]);
+  },
+);

@@ -1,6 +1,7 @@
 import { TidelineError, type OutletTopic } from '#kernel';
 import { membersOf, postgresFieldsOf, undescribedTypesOf } from './followed-topics.js';
 import { withinSchemas } from './schema-boundary.js';
+import { choicesAt, outputSchemaOf } from './schema-fields.js';
 import { validate } from './schema.js';
 import { invalidValue, storedJson } from './topic-values.js';
 import type { DeclaredTopic, ValueTopic } from './topic.js';
@@ -14,10 +15,12 @@ export const outletTopicOf = (declared: DeclaredTopic): OutletTopic | null => {
   if (settings.view?.kind === 'none')
     throw new TidelineError('bad-option', `topic ${name}: postgres.into needs a view, whose entries the table gets`);
   const members = membersOf(declared.value);
-  const fields = postgresFieldsOf(declared).map((field) => ({
-    ...field,
-    types: members.get(field.name) ?? undescribedTypesOf(declared.value, field.name),
-  }));
+  const output = outputSchemaOf(declared.value) ?? {};
+  const fields = postgresFieldsOf(declared).map((field) => {
+    const types = members.get(field.name) ?? undescribedTypesOf(declared.value, field.name);
+    const isDate = choicesAt(output, field.name).some((choice) => choice.isDate);
+    return { ...field, types: isDate ? [...types, 'date'] : types };
+  });
   return { name, target: postgres.into, fields };
 };
 
