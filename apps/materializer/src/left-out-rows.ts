@@ -37,10 +37,12 @@ const textOf = ({ view, error }: LeftOut, what: string): string =>
   `view ${view} leaves out ${what} that it cannot compute (${error}): tideline view dead-letters ${view}`;
 
 /** The problem has no count, because the status shows one node's words for all, and a node may have only some partitions. */
-export const leftOutProblem = (leftOut: LeftOut): NodeProblem => ({
+export const leftOutProblem = (leftOut: LeftOut, isHalted: boolean): NodeProblem => ({
   code: 'view-dead-letters',
   view: leftOut.view,
-  detail: textOf(leftOut, 'rows or events'),
+  detail: isHalted
+    ? `view ${leftOut.view} lists the rows or events that it cannot compute: tideline view dead-letters ${leftOut.view}`
+    : textOf(leftOut, 'rows or events'),
 });
 
 /** Logs a view's first dead letters at once, and further ones seldom. */

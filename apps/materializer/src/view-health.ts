@@ -145,6 +145,8 @@ export class ViewHealth {
     const { heapProblem } = this.memory;
     const [archiveFault] = this.archiveFaults;
     const isLagging = (views.lagRecords ?? 0) > LAG_RECORDS_MAX;
+    const ofViews = views.problems;
+    const halted = new Set(ofViews.flatMap(({ code, view }) => (code === 'view-halted' ? view : [])));
     return [
       ...(catalogError !== null
         ? of('catalog-down', `the database does not answer, so expired entries wait in memory: ${catalogError}`)
@@ -153,8 +155,8 @@ export class ViewHealth {
           : []),
       ...(isLagging ? of('view-lag', `a view is more than ${LAG_RECORDS_MAX} records behind its log`) : []),
       ...(heapProblem === null ? [] : of('memory-full', heapProblem)),
-      ...views.problems,
-      ...leftOutOf(views).map(leftOutProblem),
+      ...ofViews,
+      ...leftOutOf(views).map((leftOut) => leftOutProblem(leftOut, halted.has(leftOut.view))),
       ...this.streamProblems,
       ...this.derived.waitProblems,
       ...misplacedKeyProblems(views),

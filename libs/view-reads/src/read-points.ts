@@ -30,8 +30,8 @@ interface CachedBarrier {
 /** A barrier that took this long is renewed before it is needed. */
 const SLOW_BARRIER_MS = 10;
 
-/** A derived view waits for its intakes only if a read allows no lag at all. */
-const HELD_LAG_MS = 1;
+/** A read of a derived view with this bound gets new barriers, and does not wait for the intakes. */
+export const HELD_LAG_MS = 1;
 
 const placed = ({ placement }: ViewTopic, point: ReadPoint): ReadPoint =>
   placement === undefined ? point : { ...point, placement };

@@ -28,6 +28,7 @@ import type { DrainRequest, ParkedEvent, PartitionPlace } from '#wire';
 import { REPLACED } from '../partition/hosted-partition.js';
 import { ServedVersions } from '../partition/served-versions.js';
 import { assertCount } from '../reads/readable.js';
+import { IntakeBound } from './intake-bound.js';
 import { RunningView, placementIdOf, type Placement, type RunningViewHost, type ShownRows } from './running-view.js';
 import { HERE } from './source-hosts.js';
 import { assertVersion } from '../partition/served-view.js';
@@ -73,13 +74,16 @@ export class DerivedVersions implements ServedView {
   private readonly scatteredTopics = new Set<string>();
   /** The ids of the plans whose functions have given a former row another result. */
   private readonly impurePlans = new Set<string>();
+  private readonly bound: IntakeBound;
 
   constructor(
     readonly name: string,
     /** The newest first. */
     public plans: readonly DerivedPlan[],
     private readonly host: RunningViewHost,
-  ) {}
+  ) {
+    this.bound = new IntakeBound(this, host.clock);
+  }
 
   /** Why the newest version cannot be built, although its sources exist; empty if it can. The older one serves on. */
   get refusal(): string {
@@ -278,8 +282,18 @@ export class DerivedVersions implements ServedView {
     throw new TidelineError('not-ready', `view ${name}, partition ${partition} is on other nodes`);
   }
 
-  read<T>(request: ReadRequest, answer: (partition: ReadablePartition, view: RunningView) => T): Promise<T> {
-    return this.host.upstream.after(this, request, (timeoutMs) => this.whenFresh({ ...request, timeoutMs }, answer));
+  get readsIntake(): boolean {
+    return this.plans[0].sources.some((source) => this.host.upstream.isBound(topicOfSource(source)));
+  }
+
+  read<T>(given: ReadRequest, answer: (partition: ReadablePartition, view: RunningView) => T): Promise<T> {
+    const request = this.bound.requestFor(given);
+    const askedMs = this.host.clock.monotonicMs();
+    const noted: typeof answer = (partition, view) => {
+      if (request.at?.maxLagMs === 0 && request.ignoresHalt !== true) this.bound.note(askedMs);
+      return answer(partition, view);
+    };
+    return this.host.upstream.after(this, request, (timeoutMs) => this.whenFresh({ ...request, timeoutMs }, noted));
   }
 
   private whenFresh<T>(request: ReadRequest, read: (partition: ReadablePartition, view: RunningView) => T): Promise<T> {

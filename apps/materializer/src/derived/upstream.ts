@@ -100,7 +100,8 @@ export class Upstream {
     return this.hosts.level >= LEVEL_OF.streams || writers.isBehindStream(topic) ? writers.of(topic) : [];
   }
 
-  private isBound(topic: string): boolean {
+  /** Whether an intake fills the topic. */
+  isBound(topic: string): boolean {
     return abilitiesOf(this.parts.log.topics.find(({ name }) => name === topic)).needsDrain;
   }
 

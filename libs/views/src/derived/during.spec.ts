@@ -18,7 +18,7 @@ afterEach(() => void jest.restoreAllMocks());
 
 test('a row enters at from and leaves at until, to the millisecond and without a write', () => {
   const view = recent.view(v1);
-  const views = testViews([view], { now: NOW });
+  const views = testViews([view], { now: new Date(NOW) as never });
   for (const [key, days] of Object.entries({ old: -30, present: -29, coming: 2 }))
     views.put(visits, key, visit('/', days));
   const keysAfter = (ms: number): string[] => (views.advance(ms), Object.keys(views.rows(view)));
@@ -96,6 +96,7 @@ describe('the bounds', () => {
     [{ until: '2026-04-01' }, /until of during is a Date, .* not "2026-04-01"\. Make a Date/],
     [{ from: new Date('soon') }, /from of during .* not an invalid Date/],
     [{ until: NaN }, /not NaN/],
+    [{ until: 5n }, /not a bigint/],
     [{ to: NOW }, /has the bounds from and until, and no to/],
     [new Date(NOW), /an object such as \{ from, until \}, not a Date/],
     [true, /not true/],

@@ -205,7 +205,7 @@ const msOf = (bound: unknown, name: keyof Span): number | null => {
   if (bound === null) return null;
   const ms = isDate(bound) ? bound.getTime() : bound;
   if (typeof ms === 'number' && !Number.isNaN(ms)) return Math.ceil(ms);
-  const given = isDate(bound) ? 'an invalid Date' : shown(bound);
+  const given = isDate(bound) ? 'an invalid Date' : typeof bound === 'bigint' ? 'a bigint' : shown(bound);
   const advice = typeof bound === 'string' ? '. Make a Date of an ISO text with new Date(text)' : '';
   throw new TypeError(`${name} of during is a Date, a number of ms since 1970 or null, not ${given}${advice}`);
 };

@@ -153,6 +153,8 @@ export class TestViews {
     this.checksTimes =
       tried === undefined && planned.projections.some((each) => each instanceof StreamDefinition && !each.isStateless);
     this.checkTime('now is a number of ms from 0', this.now);
+    // JavaScript lets a `Date` through, to which `advance` would add a text.
+    this.now = Number(this.now);
     this.boundaries = tried === undefined ? planned.boundaries : [];
     const newest = planned.projections.filter(({ name, version }) =>
       planned.projections.every((other) => other.name !== name || other.version <= version),

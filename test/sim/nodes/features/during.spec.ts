@@ -54,7 +54,7 @@ test(
 );
 
 test(
-  'publishTo does not report an invoice as overdue that was paid in time while the node could not reach PostgreSQL',
+  'neither publishTo nor a bounded read reports an invoice as overdue that was paid in time while the node could not reach PostgreSQL',
   onSeededNodes(async (cluster) => {
     const scene = new Scene(cluster);
     const { database } = scene.shop;
@@ -67,7 +67,10 @@ test(
     database.isDown = true;
     database.breakSessions();
     database.commit((each) => each.put('invoices', 'paid', { due, isPaid: true }));
+    const bounded = { consistency: 'bounded', maxLagMs: 4000, timeoutMs: 200 } as const;
+    expect(await client.view('overdue').get('paid', bounded)).toBeNull();
     await pause(due + 3000 - Date.now());
+    await expect(client.view('overdue').get('paid', bounded)).rejects.toMatchObject({ name: 'TidelineError' });
     database.isDown = false;
     await untilTrue('a reminder', async () => (await client.view('reminders').get('open')) !== null);
     expect((await logOf(client, 'reminders', 1)).map(({ key }) => String(key))).toEqual(['open']);
