@@ -34,11 +34,11 @@ const PUBLIC_NAMES = {
       RecordPlace RecordToAppend RecordTransaction RecordUser RecordWriter RecordWriterOptions Relation RequestCall RequestPart Responder
       ResponseCallback Result ResultPair Retention Rng RoundOptions RoundParts RoundResult RouterOptions RowOf ScanOptions ScanPage
       Scheduler Schema SchemaIssue SchemaResult SeenOffsets SendSpan SentCallback SentPart SetOptions SettledPart SharedProducerOptions
-      SortBy SortFunction SortedBounds Split StateOf Storable Stored StreamConsumer StreamProducer StreamSubscription Subject TailBatches
+      SingleFieldOf SortBy SortFunction SortedBounds Split StateOf Storable Stored StreamConsumer StreamProducer StreamSubscription Subject TailBatches
       TailFrom TailOptions TailRecord Term TextIn TidelineClientOptions TimedRecord TopicChanges TopicClient TopicDescription TopicOptions TopicReads
       TopicTransaction Transaction TransactionEntry TransactionFunction TransactionMatch TransactionOptions TransactionResult
       TransactionScope TransactionSetOptions Transport Turn TypeFilter TypedConsumeOptions TypedEntry TypedTailOptions TypedWatchEvent
-      UniqueCondition UniqueField UniqueFields UniqueOption UpdateOptions Updated UpgradeFunction ValueAt ValueInput ValueTopic ViewClient
+      UniqueCondition UniqueField UniqueFields UniqueOption UnorderedPathOf UpdateOptions Updated UpgradeFunction ValueAt ValueInput ValueTopic ViewClient
       ViewDescription ViewEvent ViewOfRows ViewOptions ViewSettings ViewStart ViewStatsMessage ViewType ViewWatchEvent Wanted WatchOptions
       Where WithSplits WithoutPlace WritableOf WriteOf Written`),
   },
@@ -54,7 +54,7 @@ const PUBLIC_NAMES = {
     types: words(`
       Absent Aggregate AggregateCall AggregateKind AggregateStep Aggregated Aggregates Answer Answers AnyDerivedView AnyStream AppendOptions
       AppendResult Appended ArchiveRequest ArchiveRequestMessage Barrier BarrierOptions BarrierPoint Block BlockedValue By ChainStep
-      CheckedCondition CheckedOperators CheckedWhere Column CommandLog CommandState Compaction CopiedStates CopiesRequest Decimal
+      CheckedCondition CheckedOperators CheckedWhere Column CommandLog CommandState Compaction CopiedStates CopiesRequest CountAggregate Decimal
       DecimalOptions DecimalText DeclaredTopic Delays DerivedViewOptions Direction DuringStep EitherStep Emit EventTopic EventsStep Extent
       ExternalFinding ExternalTopic ExtremeAggregate FetchResult FieldOf FinalWindow FinalWindowOptions FindSelection Flat Flushed Fold
       FoldContext FoldEvent FoldOptions FoldStep FoldTime FoldTimer FoldedEvent FoldedView Folding ForeignKey GroupFields Head IndexFunction
@@ -62,7 +62,7 @@ const PUBLIC_NAMES = {
       ListedSelection LogExtent LogPage LogReadOptions LogTopic LookupStep Migration Next NullIfAbsent NumericAggregate NumericOrder
       Operators OrderBy OrderDirection OrderField OrderFieldOf OrderValue Ordered OutputOf PageOptions PageRequest PagedEntry PartitionPlace
       PercentileAggregate Place Placed PlacedEntry PlainText Position PostgresBinding PostgresEvents PostgresRows Query RangeOptions
-      ReadCommandsRequest ReadOptions ReadPoint Reads Request Results RowChange RowFunction RowOf RowStep Rows ScanPage Selection Session
+      ReadCommandsRequest ReadOptions ReadPoint Reads Request Results Round RowChange RowFunction RowOf RowStep Rows ScanPage Selection Session
       SortBy SortedRange StateOf StatePage StateTable StreamCall StreamFoldOptions StreamMigration StreamOnlyStep StreamOptions StreamStep
       SummingAggregate TableItem TableStep TableValue TailChunk TailOptions Tailed Taking Target TestDeadLetter TestLateEvent TestRecord
       TimeBounds TimeOptions TimedRecord TopicConfigs TopicOptions TtlChange UnionStep ValueJoinStep ValueLike ValueTopic ViewBackups ViewDeclaration ViewEvent

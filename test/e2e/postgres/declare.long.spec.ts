@@ -295,6 +295,8 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
     expect(await db.refusal('totals')).toContain('the label now is new: add it to the list');
 
     await db.sql('ALTER TABLE items ALTER at DROP NOT NULL; CREATE TABLE kept AS TABLE items');
+    // The test node warns of the query that no index serves.
+    const warn = jest.spyOn(console, 'warn').mockImplementation(() => undefined);
     for (const [column, value, remedy] of [
       ['likes', '9007199254740992', 'a number cannot hold 9007199254740992: declare the field as pgDecimal'],
       ['price', '99999999999999.9999', 'as pgDecimal'],
@@ -310,8 +312,18 @@ const printedBy = async (command: () => Promise<unknown>): Promise<Ended> => {
       await db.sql(`UPDATE items SET ${column} = ${value} WHERE id = 1`);
       await expect(typed('1')).rejects.toThrow(remedy);
       expect(await db.refusal('likes')).toContain(remedy);
+      // An index serves the first query, and none the second.
+      for (const where of [{ culture: 'en', at: first }, { urgency: 'low' }])
+        await expect(client.view('items').find({ where })).rejects.toThrow(remedy);
       await db.sql(`UPDATE items SET ${column} = kept.${column} FROM kept WHERE kept.id = items.id`);
     }
+
+    warn.mockRestore();
+
+    await db.sql("UPDATE items SET price = 'NaN' WHERE id = 1");
+    await expect(client.view('items').find({ where: { price: { gt: 10 } } })).rejects.toThrow('field price is NaN');
+    expect((await client.view('items').find({ where: { culture: 'en', at: first } })).total).toBe(1);
+    await db.sql('UPDATE items SET price = 1 WHERE id = 1');
 
     await db.sql('ALTER TABLE shifts ALTER team TYPE varchar(10)');
     expect(await db.refusal('on-shift')).toContain('if its column has a new type, run tideline declare again');

@@ -100,7 +100,7 @@ export const pgRank = <Label extends string>(labels: readonly Label[], label: La
   pgDecimal: `
 /**
  * A bigint or a numeric as its text, which keeps every digit. Keys and foreign keys have this form.
- * As texts, '9' is greater than '10', and '1' + '2' is '12'. So write Number(a.id) < Number(b.id), and give min, max and
+ * The text '9' is greater than '10', and '1' + '2' is '12'. So write Number(a.id) < Number(b.id), and give min, max and
  * top { numeric: true }. The compiler refuses it in the orderBy of find, so sort a view by a field that has Number(id).
  */
 export const pgDecimal: z.ZodType<PgDecimal, string> = z.string();

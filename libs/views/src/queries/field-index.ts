@@ -31,7 +31,8 @@ export const ruleOfFields = (by: FieldLists, read: RowReader): IndexRule => ({
   checks: read === readJsonRow ? [] : [[...by.keys()]],
   itemsOf: (key, text) => {
     const row = text === null ? undefined : read(key, text);
-    return by.map((fields) => itemsOfRow(fields, row));
+    // Every query reads the rows that an index does not list, and so meets the problem.
+    return by.map((fields) => (read.problemIn?.(row, fields) ? BEYOND_LIMITS : itemsOfRow(fields, row)));
   },
 });
 

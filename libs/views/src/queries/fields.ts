@@ -20,6 +20,8 @@ export interface RowReader {
   failure?: string;
   /** Set once the schema had to be stopped for a row, which the reader then gives as it is stored. */
   hasStopped?: boolean;
+  /** Present if queries must fail rather than misjudge a row. Returns why these fields of a row that it has read cannot be compared, or null. */
+  problemIn?: (row: unknown, fields: readonly string[]) => string | null;
 }
 
 const [NULL, FALSE, TRUE, NUMBER, TEXT, OTHER] = '\x01\x02\x03\x04\x05\x06';

@@ -331,7 +331,11 @@ export class PartitionSearch {
     const text = rows.textOf(bytes, this.bounds.time);
     if (text === null) return null;
     if (--left.rows < 0 || (left.rowBytes -= text.length * this.rowWeight) < 0) throw this.refusal();
-    return matcher.placeOf(key, matcher.fields.length > 0 ? rows.readRow(bytes, text) : undefined);
+    const row = matcher.fields.length > 0 ? rows.readRow(bytes, text) : undefined;
+    const problem = rows.readRow.problemIn?.(row, matcher.fields) ?? null;
+    if (problem === null || !matcher.hasKey(key)) return matcher.placeOf(key, row);
+    const message = `${this.bounds.view} cannot tell whether row ${JSON.stringify(bytes.toString())} matches: ${problem}`;
+    throw new TidelineError('view-halted', message);
   }
 
   private pageOf(first: FirstPlaces, skipped: number, total: number): ScanPage {

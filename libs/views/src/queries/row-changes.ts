@@ -27,8 +27,10 @@ const comparableOf = (value: unknown): unknown =>
       ? null
       : {};
 
-const textOf = (version: Version, fields: readonly string[]): string | null => {
+/** The empty text stands for unknown fields, with which the row may concern any query. */
+const textOf = (version: Version, fields: readonly string[], { problemIn }: RowReader): string | null => {
   if (version === null) return null;
+  if (problemIn?.(version.row, fields)) return '';
   const members = fields.map((field) => {
     const value = fieldIn(version.row, field);
     return [field, Array.isArray(value) ? value.map(comparableOf) : comparableOf(value)];
@@ -86,7 +88,10 @@ export class RowChanges {
     const next = entry && { row: isRead ? this.rows.readRow(key, entry.value.toString()) : undefined };
     // The key is copied, so that a change that waits keeps no value in memory.
     const copy = Buffer.from(key);
-    for (const listener of this.listeners)
-      listener.take({ key: copy, before: textOf(leaving, listener.fields), after: textOf(next, listener.fields) });
+    const { readRow } = this.rows;
+    for (const listener of this.listeners) {
+      const { fields } = listener;
+      listener.take({ key: copy, before: textOf(leaving, fields, readRow), after: textOf(next, fields, readRow) });
+    }
   }
 }

@@ -106,6 +106,7 @@ export interface TopicOptions extends GivenTopicSettings {
    *   when the row, the schema or the code is mended.
    * - It also halts while the intake of PostgreSQL leaves out a row of the table. Default reads of the topic itself and of its projections
    *   then fail too. Consumers and streams go on, and get a deletion if that row had an entry.
+   * - A `find` in a followed table fails if it would have to compare a row that does not fit, or a number that is not finite.
    * - A projection, a stream and an aggregate of events stop at the first record that fails, until the schema or the code takes it. A later
    *   record of its key does not help. They keep their states when you add the option.
    * - A view with `onError: 'dead-letter'` leaves rows out as usual, unless it reads another view that has halted.
