@@ -98,8 +98,8 @@ const startOn = async (folder: string, options: Record<string, string> = {}) => 
 
 test("after eight days, only those empty groups are gone that nothing but Kafka's clients have used", async () => {
   const folder = newFolder();
-  const first = await startOn(folder);
-  expect(await first.retentionMinutes()).toBe('10080');
+  // This node must delete no group, since two of them are idle for eight days before their transactions begin.
+  const first = await startOn(folder, { 'kafka-offsets-retention': '0' });
   await first.consume('own');
   await first.consume('own, then kafka');
   await first.rest.call('PUT', '/v1/groups/reset/offsets', RESET);
@@ -122,6 +122,7 @@ test("after eight days, only those empty groups are gone that nothing but Kafka'
   await first.stop();
 
   const second = await startOn(folder);
+  expect(await second.retentionMinutes()).toBe('10080');
   await second.untilGone('kafka', 'kafka without members', 'kafka transaction');
   const kept = await second.names();
   expect(kept).toEqual([
