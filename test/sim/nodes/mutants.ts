@@ -102,7 +102,7 @@ export const NODE_MUTANTS = {
     },
   ],
   'change-lacks-former-row': [
-    { file: 'libs/views/src/queries/row-changes.js', find: 'textOf(leaving, listener.fields)', replace: 'null' },
+    { file: 'libs/views/src/queries/row-changes.js', find: 'textOf(leaving, fields, readRow)', replace: 'null' },
   ],
   'outage-ages-keys': [
     { file: 'libs/wire/src/outage-records.js', find: '!batchIsControl(batch) || lastLogTime === 0', replace: 'true' },
