@@ -80,7 +80,8 @@ export class DatabaseStates {
     };
     return {
       'one-table': accounts.length > 0 ? { n: sums.accounts } : null,
-      'two-tables': owners.length > 0 ? sums : null,
+      // A join gets the aggregate of an empty table too.
+      'two-tables': owners.length > 0 ? sums : { ...sums, n: null },
     };
   }
 }
