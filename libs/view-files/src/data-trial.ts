@@ -10,6 +10,7 @@ import {
 } from '#views';
 import { tryConstraints } from './constraint-trial.js';
 import { rowFilterOf } from './filters/row-filter.js';
+import type { DeclaringCluster } from './old-instances.js';
 import { walkStoredValues, type StoredKind, type StoredValue, type StoringCluster } from './stored-values.js';
 
 export type DataScope = 'all' | 'entries';
@@ -93,21 +94,28 @@ const filterResultOf = (declared: DeclaredTopic, { outcome, record, key, bytes }
   return typeof result === 'boolean' ? result : { action: 'fail in postgres.where', note: revealed(result.problem) };
 };
 
+/** Returns the JSON Schema that the nodes have for a followed table, or null. OldInstances reports it if they do not tell. */
+const runningSchemaOf = async (cluster: Partial<DeclaringCluster>, declared: DeclaredTopic): Promise<object | null> => {
+  if (declared.postgres?.table === undefined) return null;
+  const running = await cluster.declaration?.(declared.name).catch(() => null);
+  return running?.schemas.find(({ type }) => type === null)?.jsonSchema ?? null;
+};
+
 /** Parses the stored data of these topics, and counts what their readers will fail on, with one example of each kind. */
 export const tryOnStoredData = async (
-  cluster: StoringCluster,
+  cluster: StoringCluster & Partial<DeclaringCluster>,
   topics: readonly DeclaredTopic[],
   { scope, visit }: TrialOptions,
 ): Promise<DataTrial> => {
   const findings: DataFinding[] = [];
   const totals = { entries: 0, records: 0 };
   for (const declared of topics) {
-    const isOfEarlierFields = earlierFieldsTestOf(declared);
+    const isOfEarlierFields = earlierFieldsTestOf(declared, await runningSchemaOf(cluster, declared));
     for (const stored of scope === 'all' ? (['entries', 'records'] as const) : [scope]) {
       const found = new Map<Problem['action'], { count: number; note: string }>();
       let of = 0;
       const unread = await walkStoredValues(cluster, declared, stored, (value) => {
-        if (value.outcome === 'unfit' && isOfEarlierFields(value.bytes)) return;
+        if (value.outcome === 'unfit' && isOfEarlierFields(value.bytes, { isEntry: stored === 'entries' })) return;
         const filtered = filterResultOf(declared, value);
         if (filtered === false) return;
         of++;

@@ -225,8 +225,20 @@ test.each<[object, boolean]>([
   'a copy of the table replaces the stored row %j, whose amounts may have another form by now: %s',
   (row, isReplaced) => {
     const value = z.object({ n: z.number(), text: z.string(), list: z.array(z.int()) });
-    const isEarlier = (options: object) => earlierFieldsTestOf(unchecked({ value, ...options }));
-    const json = Buffer.from(JSON.stringify(row));
-    expect([isEarlier({ postgres: { table: 't' } })(json), isEarlier({})(json)]).toEqual([isReplaced, false]);
+    const followed = unchecked({ value, postgres: { table: 't' } });
+    const reversed = z.object({ n: z.string(), text: z.number(), list: z.array(z.string()) });
+    const isEarlier = (declared: DeclaredTopic, running: z.ZodType, isEntry: boolean): boolean =>
+      earlierFieldsTestOf(declared, z.toJSONSchema(running))(Buffer.from(JSON.stringify(row)), { isEntry });
+    expect({
+      entryBeforeChange: isEarlier(followed, reversed, true),
+      recordAfterChange: isEarlier(followed, value, false),
+      entryWithoutChange: isEarlier(followed, value, true),
+      ownTopic: isEarlier(unchecked({ value }), reversed, true),
+    }).toEqual({
+      entryBeforeChange: isReplaced,
+      recordAfterChange: isReplaced,
+      entryWithoutChange: !('list' in row),
+      ownTopic: false,
+    });
   },
 );

@@ -59,9 +59,11 @@ export const inputJsonSchemaOf = (schema: Schema): JsonSchema => {
 };
 
 /** Returns the types that each member takes. It has none if the validator gives no JSON Schema. */
-export const membersOf = (schema: Schema): Map<string, string[]> => {
+export const membersOf = (schema: Schema): Map<string, string[]> => membersIn(inputJsonSchemaOf(schema));
+
+/** Returns the types that each member of a JSON Schema takes. */
+export const membersIn = (root: JsonSchema): Map<string, string[]> => {
   const members = new Map<string, string[]>();
-  const root = inputJsonSchemaOf(schema);
   for (const [name, member] of branchesOf(root, root).flatMap(({ properties = {} }) => Object.entries(properties)))
     members.set(name, [...(members.get(name) ?? []), ...typesOf(member, root)]);
   return members;
@@ -87,6 +89,10 @@ const isEmptyObject = (schema: Schema): boolean => {
   return branchesOf(root, root).some(({ properties, additionalProperties }) => properties && !additionalProperties);
 };
 
+/** Whether a field with these types gets a `bigint` or a `numeric` as a number, and not as a text. */
+export const areNumbers = (types: readonly string[]): boolean =>
+  !types.includes('string') && (types.includes('number') || types.includes('integer'));
+
 /** Returns the fields that a topic with `postgres` has in its table. @throws TidelineError `bad-option` */
 export const postgresFieldsOf = (declared: DeclaredTopic): FollowedField[] => {
   const { columns = {}, messages } = declared.postgres!;
@@ -102,8 +108,7 @@ export const postgresFieldsOf = (declared: DeclaredTopic): FollowedField[] => {
     throw wrong(declared, 'its schema tells no fields by JSON Schema, so postgres.columns must name each one');
   return names.map((name) => {
     const types = members.get(name) ?? (declared.kind === 'values' ? undescribedTypesOf(declared.value, name) : []);
-    const isNumber = !types.includes('string') && (types.includes('number') || types.includes('integer'));
-    return { name, column: Object.hasOwn(columns, name) ? columns[name] : null, isNumber };
+    return { name, column: Object.hasOwn(columns, name) ? columns[name] : null, isNumber: areNumbers(types) };
   });
 };
 
