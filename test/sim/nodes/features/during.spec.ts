@@ -1,9 +1,11 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
+import type { Cluster } from '#api';
 import { untilTrue } from '../../../support/until-true.js';
 import { logOf } from '../intake/final-checks.js';
 import { Scene } from '../intake/scene.js';
 import { POSTGRES } from '../intake/shop.js';
+import { call } from '../rest-calls.js';
 import { onSeededNodes } from '../seeded-cluster.js';
 import { startOneNode } from './one-node.js';
 
@@ -74,5 +76,31 @@ test(
     database.isDown = false;
     await untilTrue('a reminder', async () => (await client.view('reminders').get('open')) !== null);
     expect((await logOf(client, 'reminders', 1)).map(({ key }) => String(key))).toEqual(['open']);
+  }),
+);
+
+test(
+  'a node of another region lets rows enter by the log time of their home, although its own clock is a week ahead',
+  onSeededNodes(async (cluster) => {
+    const views = viewsOf('');
+    const { client } = await startOneNode(cluster, { views, args: ['--region=eu'] });
+    const au = cluster.launch('far', 1, ['--region=au', cluster.join(0)], views);
+    await cluster.ready();
+    await untilTrue('the views in au', async () => {
+      const { topics } = await call<Cluster>(au, '/v1/cluster');
+      return topics.find(({ name }) => name === 'invoices')!.partitions.every(({ hosts }) => hosts.includes(2));
+    });
+    const total = (consistency: string) => call(au, `/v1/views/total/entries/all?consistency=${consistency}`);
+    const start = Date.now();
+    for (const [key, afterMs] of Object.entries({ a: 0, b: 5000, c: 10_000 }))
+      await client.view('invoices').set(key, { due: start + afterMs, isPaid: false });
+    au.clockAheadMs = MONTH_MS / 4;
+    await pause(start + 4000 - Date.now());
+    expect([await total('linearizable'), await total('stale')]).toEqual([{ n: 1 }, { n: 1 }]);
+    await pause(start + 5010 - Date.now());
+    expect(await total('linearizable')).toEqual({ n: 2 });
+    await pause(start + 12_000 - Date.now());
+    expect(await total('stale')).toEqual({ n: 3 });
+    expect((await logOf(client, 'reminders', 1)).map(({ key }) => String(key))).toEqual(['a', 'b', 'c']);
   }),
 );
