@@ -211,6 +211,16 @@ export class StepFailures {
     private readonly of: FailingStep & { readonly number: number },
   ) {}
 
+  /** The step's call, as messages name it. */
+  get call(): string {
+    return this.of.step;
+  }
+
+  /** The topics and views whose readers may see what a message quotes of the step's rows. */
+  get sources(): readonly string[] {
+    return this.list.sources;
+  }
+
   /** Calls the user's functions for a key's new row, inside the boundary. Returns undefined if there is no row, or if it fails and is listed. */
   attempt<Result>(
     key: string,

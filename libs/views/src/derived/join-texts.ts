@@ -4,6 +4,8 @@ import { isValidDate } from './rows.js';
 
 /* The texts of a join on values: those by which it compares values, and the keys of its rows. */
 
+const SHOWN_CHARS_MAX = 100;
+
 /** The key of a left row, and that of its partner if it has one. */
 export type PairKeys = readonly [key: string, otherKey: string | null];
 
@@ -22,6 +24,12 @@ export const textOfValue = (value: unknown, call: string): string | null => {
   const parts = Array.isArray(value) ? Array.from(value, (part) => textOfPart(part, call)) : [textOfPart(value, call)];
   if (parts.includes(null)) return null;
   return parts.length === 1 ? `=${parts[0]}` : JSON.stringify(parts);
+};
+
+/** Returns a text of `textOfValue` as a message quotes it. */
+export const shownValueOf = (text: string): string => {
+  const json = text.startsWith('=') ? JSON.stringify(text.slice(1)) : text;
+  return json.length > SHOWN_CHARS_MAX ? `${json.slice(0, SHOWN_CHARS_MAX)}…` : json;
 };
 
 const textOfPart = (part: unknown, call: string): string | null => {

@@ -1,9 +1,11 @@
+import { confidential } from '#kernel';
 import { LargeMap, type FrozenState, type Loading } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
+import { BusyValues, pairsOf, type BusyValue } from './busy-values.js';
 import { fingerprintOf } from './fingerprints.js';
 import { IndexedSide, valueOf, type Change } from './indexed-side.js';
 import { bytesOfJoined, measured, timeOfPair, type JoinedRow, type Measured } from './join-side.js';
-import { keyOfPair, keysOfPair, textOfValue, type PairKeys } from './join-texts.js';
+import { keyOfPair, keysOfPair, shownValueOf, textOfValue, type PairKeys } from './join-texts.js';
 import type { JoinOptions } from './join.js';
 import { Operator, returned, timed, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
 import { MAP_ENTRY_BYTES, textBytes } from './rows.js';
@@ -22,6 +24,7 @@ const NO_VALUE = '';
  * flush, which can pause. The flush passes on each touched row once, and so never makes a pair of a new row and an old one.
  */
 export class ValueJoin extends Operator {
+  readonly busy: BusyValues;
   private readonly lefts: IndexedSide;
   private readonly rights: IndexedSide;
   private readonly sides: readonly IndexedSide[];
@@ -45,6 +48,7 @@ export class ValueJoin extends Operator {
     this.lefts = new IndexedSide(lefts, failures.left, this.measureLeft, merges);
     this.rights = new IndexedSide(rights, failures.right, this.measureRight, merges);
     this.sides = [this.lefts, this.rights];
+    this.busy = new BusyValues(this.lefts, this.rights);
     this.givesFormer = this.canGet = options.repeatsCalls;
   }
 
@@ -79,6 +83,14 @@ export class ValueJoin extends Operator {
 
   override defers(): boolean {
     return true;
+  }
+
+  /** Describes one of the join's values, which is marked as confidential. */
+  textOf(busy: BusyValue): string {
+    const { call, sources } = this.options.failures.combine;
+    const [lefts, rights, pairs] = [busy.lefts, busy.rights, pairsOf(busy)].map((n) => n.toLocaleString('en-US'));
+    const value = confidential(sources, shownValueOf(busy.value));
+    return `${call} has ${pairs} pairs for the value ${value}, from ${lefts} left and ${rights} right rows`;
   }
 
   /** The row goes on to `combine` or to the next step, so `on` gets a copy. */
@@ -133,14 +145,19 @@ export class ValueJoin extends Operator {
   private note(side: IndexedSide, key: string, last: JoinedRow | undefined, now: JoinedRow | undefined): void {
     const [from, to] = [valueOf(last), valueOf(now)];
     if (from === null && to === null) return;
-    const earlier = side.changes.get(key);
-    const before = !this.isBuilt ? undefined : earlier === undefined ? last : earlier.before;
-    if (from !== to && from !== valueOf(before)) side.changeIndex(from, key, -1);
-    if (from !== to && to !== valueOf(before)) side.changeIndex(to, key, 1);
+    if (from !== to) this.noteMove(side, key, from, to);
     if (!this.isBuilt) return;
+    const earlier = side.changes.get(key);
+    const before = earlier === undefined ? last : earlier.before;
     side.changes.set(key, { before, now });
     this.bytes += bytesOfJoined(key, now);
     this.bytes += earlier === undefined ? bytesOfJoined(key, before) : -bytesOfJoined(key, earlier.now);
+  }
+
+  private noteMove(side: IndexedSide, key: string, from: string | null, to: string | null): void {
+    if (!this.isBuilt) side.moveInIndex(key, from, to);
+    else if (this.hasPairs) side.noteMove(from, to);
+    if (this.hasPairs) this.busy.noteMove(from, to);
   }
 
   private noteMatched(value: string): void {
@@ -162,10 +179,14 @@ export class ValueJoin extends Operator {
   override *flush(): Work {
     const { lefts, rights } = this;
     for (const { load } of this.sides) if (!load.isFinished) yield* load.finish();
+    if (this.hasPairs) yield* this.busy.count();
     if (!this.isBuilt) yield* this.build();
+    // Each step walks the indexes in the state that has its pairs. Rows that leave a value thus never meet those that get it.
+    if (this.hasPairs)
+      for (const side of this.sides) for (const [key, change] of side.changes) yield* this.endPairs(side, key, change);
+    for (const side of this.sides) yield* side.moveChanged();
     if (this.hasPairs)
       for (const side of this.sides) for (const [key, change] of side.changes) yield* this.passPairs(side, key, change);
-    for (const side of this.sides) yield* side.dropFormerValues();
     if (this.loneIfMatched !== null) for (const [key, change] of lefts.changes) yield this.passLone(key, change);
     for (const [value, wasMatched] of this.wasMatched) {
       yield;
@@ -189,31 +210,40 @@ export class ValueJoin extends Operator {
     this.isBuilt = true;
   }
 
-  /** Passes on the pairs that a changed row was in or is in. A pair of two changed rows is passed on with its left row. */
-  private *passPairs(side: IndexedSide, key: string, own: Change): Work {
-    const isLeft = side === this.lefts;
-    const others = isLeft ? this.rights : this.lefts;
-    const [from, to] = [valueOf(own.before), valueOf(own.now)];
-    for (const value of from === to ? [to] : [from, to]) {
-      if (value === null) continue;
-      for (const otherKey of others.keysOf(value)) {
+  /** Takes back the pairs that end because a row has left its value. If both rows have left it, the left one does that. */
+  private *endPairs(side: IndexedSide, key: string, own: Change): Work {
+    const others = side === this.lefts ? this.rights : this.lefts;
+    const from = valueOf(own.before);
+    if (from !== null && from !== valueOf(own.now))
+      for (const otherKey of others.keysOf(from)) {
         yield;
-        const change = others.changes.get(otherKey);
-        if (change !== undefined && !isLeft) continue;
-        const now = change === undefined ? others.indexedRow(otherKey) : change.now;
-        const other = change ?? { before: now, now };
-        const [wasPair, isPair] = [arePartners(own.before, other.before), arePartners(own.now, other.now)];
-        // Two rows that move to another value together meet under both values.
-        if (value !== (isPair ? to : wasPair ? from : null)) continue;
-        const [left, right] = isLeft ? [own, other] : [other, own];
-        this.pass(
-          isLeft ? [key, otherKey] : [otherKey, key],
-          { before: wasPair ? left.before : undefined, now: isPair ? left.now : undefined },
-          right,
-        );
+        const other = others.changeOf(otherKey);
+        const isLeftToOther = side === this.rights && valueOf(other.now) !== from;
+        if (!isLeftToOther && !arePartners(own.now, other.now)) this.passPair(side, [key, otherKey], own, other);
       }
-    }
     yield;
+  }
+
+  /** Passes on the pairs that a changed row is in now. A pair of two changed rows is passed on with its left row. */
+  private *passPairs(side: IndexedSide, key: string, own: Change): Work {
+    const others = side === this.lefts ? this.rights : this.lefts;
+    const to = valueOf(own.now);
+    if (to !== null)
+      for (const otherKey of others.keysOf(to)) {
+        yield;
+        if (side === this.lefts || !others.changes.has(otherKey))
+          this.passPair(side, [key, otherKey], own, others.changeOf(otherKey));
+      }
+    yield;
+  }
+
+  /** `keys` begins with that of the row `own`, which belongs to `side`. */
+  private passPair(side: IndexedSide, keys: readonly [string, string], own: Change, other: Change): void {
+    const isLeft = side === this.lefts;
+    const [left, right] = isLeft ? [own, other] : [other, own];
+    const before = arePartners(left.before, right.before) ? left.before : undefined;
+    const now = arePartners(left.now, right.now) ? left.now : undefined;
+    this.pass(isLeft ? keys : [keys[1], keys[0]], { before, now }, right);
   }
 
   /** The right index must have no former values. */
@@ -257,6 +287,7 @@ export class ValueJoin extends Operator {
   }
 
   override *freeze(state: FrozenState): Work {
+    this.busy.freeze(state);
     for (const side of this.sides) {
       yield side.index.freeze(state);
       yield* side.freeze(state);
@@ -265,6 +296,7 @@ export class ValueJoin extends Operator {
 
   override *restore(): Loading {
     this.isBuilt = true;
+    yield* this.busy.restore();
     for (const side of this.sides) {
       side.load.isFinished = true;
       yield* side.index.restore();
