@@ -39,6 +39,7 @@ export * from './running-time.js';
 export * from './stop-while-starting.js';
 export * from './time-reset.js';
 export * from './time-text.js';
+export * from './time-zone.js';
 export * from './compaction.js';
 export * from './topic-configs.js';
 export * from './topic-settings.js';

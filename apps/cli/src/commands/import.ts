@@ -1,6 +1,6 @@
 import type { RecordToAppend } from '#client';
 import { recordBytesMaxOf } from '#client/internal';
-import { LEVEL_OF, assertLevel } from '#kernel';
+import { LEVEL_OF, assertLevel, type TimeZone } from '#kernel';
 import { Option, type Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';
 import { RecordSizes } from '../import/record-sizes.js';
@@ -15,7 +15,7 @@ import { entriesInFile, recordsInFile, type FileOptions, type FileRecord } from 
 import { NotUtf8Error, WESTERN, looksWestern } from '../import/text-reader.js';
 import { RepeatedKeys } from '../import/repeated-keys.js';
 import { TIME_UNITS, type TimeOptions } from '../import/row-times.js';
-import { TimeZone } from '../import/time-zone.js';
+import { importZoneOf } from '../import/time-zone.js';
 import { topicDeclaration, type TopicDeclaration } from '../import/topic-declaration.js';
 import { printObject } from '../output.js';
 import { countOption, withClient } from '../session.js';
@@ -110,7 +110,7 @@ export const registerImportCommand = (program: Command): void => {
         throw new UsageError('--column and --infer are for records; the entries of a view keep their values');
       if (view !== undefined && options.timezone !== undefined)
         throw new UsageError('--timezone is for records; the entries of a view keep their values');
-      const zone = options.timezone === undefined ? undefined : new TimeZone(options.timezone);
+      const zone = options.timezone === undefined ? undefined : importZoneOf(options.timezone);
       const time = timeOptions(options, zone);
       let types = new FileTypes(stated, options.infer);
       const source = await ImportSource.open(file);

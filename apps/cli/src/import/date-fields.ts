@@ -1,8 +1,8 @@
-import { parseIsoTime } from '#kernel';
+import { parseIsoTime, type TimeZone } from '#kernel';
 import { shown, type Read } from './cell-types.js';
 import { ColumnNotation, isVagueDate } from './column-notation.js';
 import { plainTime } from './row-times.js';
-import { NO_ZONE, type TimeZone } from './time-zone.js';
+import { NO_ZONE, skippedProblemOf } from './time-zone.js';
 
 /** ISO 8601 without a time. JavaScript reads it as midnight in UTC on every machine. */
 const DATE_ALONE = /^\d{4}(?:-\d\d){0,2}$/;
@@ -45,7 +45,7 @@ export class DateFields {
     const { zone } = this;
     if (zone === undefined) return { problem: NO_ZONE };
     const [first, second] = zone.instantsOf(wallMs);
-    if (first === undefined) return { problem: zone.skippedProblem };
+    if (first === undefined) return { problem: skippedProblemOf(zone) };
     if (second !== undefined)
       this.notes.add(
         `${shown(field)} has times that the clocks of ${zone.name} show twice; each is stored as the earlier one`,

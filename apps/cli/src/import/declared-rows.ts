@@ -1,9 +1,9 @@
+import type { TimeZone } from '#kernel';
 import { UsageError } from '../exit-code.js';
 import { listOf, shown } from './cell-types.js';
 import { DateFields } from './date-fields.js';
 import { declaredJson, isGap, type NamedCell } from './declared-cells.js';
 import { elementTexts, memberTexts, objectText } from './json-texts.js';
-import type { TimeZone } from './time-zone.js';
 import { ValueShape, looseName, type Field, type JsonSchema } from './value-shape.js';
 
 /** The most unused names that are remembered. */

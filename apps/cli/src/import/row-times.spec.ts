@@ -4,7 +4,7 @@ import { RecordReader } from './record-reader.js';
 import { RECORD_TABLE_HEAD } from './record-table.js';
 import { RowReader } from './row-reader.js';
 import type { TimeOptions } from './row-times.js';
-import { TimeZone } from './time-zone.js';
+import { importZoneOf } from './time-zone.js';
 
 interface Given extends Partial<Pick<TimeOptions, 'field' | 'unit'>> {
   readonly zone?: string;
@@ -18,7 +18,7 @@ const NOW_MS = Date.parse('2026-12-01T00:00Z');
 /** Reads a text twice, as `import` does. */
 const imported = (text: string, { field = 'at', unit, zone, columns = [] }: Given = {}) => {
   const types = new FileTypes(columnOptions(columns));
-  const time = { field, unit, zone: zone === undefined ? undefined : new TimeZone(zone), nowMs: NOW_MS };
+  const time = { field, unit, zone: zone === undefined ? undefined : importZoneOf(zone), nowMs: NOW_MS };
   const options = { shape: null, types, time };
   const read = () => {
     const [rows, records] = [new RowReader(null, options), new RecordReader(options)];

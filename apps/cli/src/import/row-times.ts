@@ -1,5 +1,5 @@
 import { TypedValue, type RecordToAppend } from '#client';
-import { parseIsoTime } from '#kernel';
+import { parseIsoTime, type TimeZone } from '#kernel';
 import { UsageError } from '../exit-code.js';
 import { isMissing, listOf, shown } from './cell-types.js';
 import type { ColumnNotation } from './column-notation.js';
@@ -7,7 +7,7 @@ import { plainJson } from './extended-json.js';
 import type { Row } from './json-values.js';
 import { memberPath } from './member-path.js';
 import { isObject } from './odd-rows.js';
-import { NO_ZONE, type TimeZone } from './time-zone.js';
+import { NO_ZONE, skippedProblemOf } from './time-zone.js';
 
 /** The units of `--timestamp-unit`, each with the places by which its decimal point moves to give ms. */
 export const TIME_UNITS = { s: 3, ms: 0, us: -3, ns: -6 } as const;
@@ -137,7 +137,7 @@ export class RowTimes {
     const { zone, field } = this.options;
     if (zone === undefined) throw this.wrong(text, NO_ZONE);
     const [first, second] = zone.instantsOf(wallMs);
-    if (first === undefined) throw this.wrong(text, zone.skippedProblem);
+    if (first === undefined) throw this.wrong(text, skippedProblemOf(zone));
     if (second === undefined) return first;
     this.remark(
       `${shown(field)} has times that the clocks of ${zone.name} show twice; each is read as the earlier one, unless the row before it is later`,

@@ -1,9 +1,9 @@
+import { DAY_MS, TimeZone } from '#kernel';
 import { shown } from '../boundary/shown-value.js';
 import { isTtl } from '../projection/definition.js';
 import { TIME_MAX } from '../projection/event-time.js';
 import { isValidDate } from './rows.js';
 import type { WindowOptions } from './steps.js';
-import { DAY_MS, TimeZone } from './time-zone.js';
 
 /**
  * Time is cut into panes of `everyMs`. A window is a run of panes, and a pane belongs to `sizeMs / everyMs` windows. So an event changes
