@@ -49,6 +49,8 @@ export interface PostgresOptions {
 const DEFAULT_SETTINGS = {
   wal_level: 'logical',
   fsync: 'off',
+  timezone: 'UTC',
+  log_timezone: 'UTC',
   shared_buffers: '32MB',
   max_replication_slots: 32,
   max_wal_senders: 32,

@@ -41,6 +41,9 @@ const adviceOn = ({ topics }: Release, partitionsOf: (topic: string) => number |
       .map((detail) => ({ topic: name, detail, sql: null, stops: false }));
   });
 
+/** The application is likely to run in the same zone as this command. Node has no name for some values of `TZ`. */
+export const processZone = (): string | undefined => new Intl.DateTimeFormat().resolvedOptions().timeZone;
+
 /** Completes the given options with those that a node would have here. @throws (rejects) TidelineError `bad-option` */
 export const databaseOf = async (
   given: DatabaseOptions,
@@ -74,6 +77,7 @@ export const databaseTrialOf = async (release: Release, given: DatabaseOptions):
       outlets: release.outlets(),
       fieldOf: release.fieldOf,
       isFollowing,
+      processZone: processZone(),
     });
     const taken: DatabaseFinding[] = [];
     for (const { name, intake, partitions } of existing) {

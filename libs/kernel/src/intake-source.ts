@@ -48,6 +48,8 @@ export interface FollowedTopic {
   readonly keys?: 'fields';
   /** Present if the declaration has `where`. A function cannot be stored, so only a node with the declaration can follow the table. */
   readonly isFiltered?: true;
+  /** Present if the declaration names the zone of the table's times that have none of their own. */
+  readonly timeZone?: string;
 }
 
 /** The state of an origin that a topic agrees with. The intake stores it, and gives it to the next session. */

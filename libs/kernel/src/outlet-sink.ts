@@ -16,6 +16,8 @@ export interface OutletTopic {
   /** The table's name as it was declared. */
   readonly target: string;
   readonly fields: readonly OutletField[];
+  /** Present if the declaration names the zone of the table's times that have none of their own. */
+  readonly timeZone?: string;
 }
 
 export interface OutletChange {

@@ -1,4 +1,6 @@
 import { parse as parseArray } from 'postgres-array';
+import type { TimeZone } from '#kernel';
+import { momentTextOf } from './local-times.js';
 
 /** A column's type without its domains. */
 export interface BaseType {
@@ -51,10 +53,14 @@ const asSafe: ToJson = (text) => {
 };
 
 /** All six digits are given, so that the order of the texts is that of the times. Infinity and years beyond 1 to 9999 stay as they are. */
-const asTime: ToJson = (text) => {
-  const [, date, time, fraction = ''] = TIMESTAMP.exec(text) ?? [];
-  return date === undefined ? asText(text) : `"${date}T${time}.${fraction.padEnd(MICROSECOND_DIGITS, '0')}Z"`;
-};
+const asTimeIn =
+  (zone: TimeZone | null): ToJson =>
+  (text) => {
+    const [, date, time, digits = ''] = TIMESTAMP.exec(text) ?? [];
+    if (date === undefined) return asText(text);
+    const fraction = digits.padEnd(MICROSECOND_DIGITS, '0');
+    return zone === null ? `"${date}T${time}.${fraction}Z"` : `"${momentTextOf(zone, `${date}T${time}`, fraction)}"`;
+  };
 
 const BY_OID = new Map<number, ToJson>([
   [OID.bool, (text) => String(text === 't')],
@@ -66,15 +72,15 @@ const BY_OID = new Map<number, ToJson>([
   [OID.jsonb, asIs],
   [OID.float4, asFinite],
   [OID.float8, asFinite],
-  [OID.timestamp, asTime],
-  [OID.timestamptz, asTime],
+  [OID.timestamptz, asTimeIn(null)],
 ]);
 
-/** `isNumber` says that the field is declared as a number, which decides about `bigint` and `numeric`. */
-export const toJsonOf = ({ oid, element }: BaseType, isNumber: boolean): ToJson => {
+/** `isNumber` says that the field is declared as a number, which decides about `bigint` and `numeric`. `zone` is that of a `timestamp`. */
+export const toJsonOf = ({ oid, element }: BaseType, isNumber: boolean, zone: TimeZone | null = null): ToJson => {
+  if (oid === OID.timestamp) return asTimeIn(zone);
   if (element === null)
     return BY_OID.get(oid) ?? (isNumber && (oid === OID.int8 || oid === OID.numeric) ? asSafe : asText);
-  const ofElement = toJsonOf(element, isNumber);
+  const ofElement = toJsonOf(element, isNumber, zone);
   const ofAny = (value: unknown): string =>
     Array.isArray(value) ? `[${value.map(ofAny).join(',')}]` : value === null ? 'null' : ofElement(value as string);
   return (text) => ofAny(parseArray(text));

@@ -3,12 +3,13 @@ import { connectionParametersOf } from './connection-parameters.js';
 import { PostgresConnection, labelOf, quotedName, sqlStateOf } from './connection.js';
 import { fieldWarningsOf, type FieldLookup } from './field-checks.js';
 import { keyWarningsOf } from './key-checks.js';
-import { outletProblemsOf, outletWarningsOf } from './outlet-checks.js';
+import { outletProblemsOf, outletShapeOf, outletWarningsOf } from './outlet-checks.js';
 import { missingRightOf } from './own-role.js';
 import { serverProblemsOf, type ServerProblem } from './server-checks.js';
-import { tableShapesOf } from './table-shapes.js';
+import { tableShapesOf, type TableShape } from './table-shapes.js';
+import { localZonesOf, timestampsAmong, zoneQuestionOf } from './zone-checks.js';
 
-const CHECKING = { name: 'tideline-check', settings: { default_transaction_read_only: 'on' } };
+const CHECKING = { name: 'tideline-check', settings: { default_transaction_read_only: 'on', TimeZone: null } };
 const INSUFFICIENT_PRIVILEGE = '42501';
 const SLOT = 'select database = current_database() is_here from pg_replication_slots where slot_name = $1';
 
@@ -20,6 +21,8 @@ export interface DatabaseCheck {
   readonly fieldOf: FieldLookup;
   /** Whether the cluster follows PostgreSQL already, so that a slot of this name is probably its own. */
   readonly isFollowing: boolean;
+  /** The zone of the user's process. Default: UTC. */
+  readonly processZone?: string | undefined;
 }
 
 export interface DatabaseFinding extends ServerProblem {
@@ -45,13 +48,32 @@ const slotProblemsOf = async (
   return [{ detail: `the slot ${slot} ${whose}. --postgres-slot names another one`, sql: null, stops }];
 };
 
+const zoneFindingsOf = async (
+  connection: PostgresConnection,
+  { outlets, processZone }: DatabaseCheck,
+  shapes: readonly TableShape[],
+): Promise<DatabaseFinding[]> => {
+  const zones = await localZonesOf(connection, processZone);
+  const findingsOf = (topic: FollowedTopic | OutletTopic, columns: TableShape['keys']): DatabaseFinding[] => {
+    const detail = topic.timeZone === undefined ? zoneQuestionOf(timestampsAmong(columns), zones) : null;
+    return detail === null ? [] : [{ topic: topic.name, detail, sql: null, stops: false }];
+  };
+  const findings = shapes
+    .filter(({ topic }) => topic.kind === 'table')
+    .flatMap(({ topic, fields, keys }) =>
+      findingsOf(topic, [...fields.map(({ column }) => column), ...(topic.keys === 'fields' ? keys : [])]),
+    );
+  for (const outlet of outlets) findings.push(...findingsOf(outlet, (await outletShapeOf(connection, outlet)).columns));
+  return findings;
+};
+
 const followingFindingsOf = async (
   connection: PostgresConnection,
   check: DatabaseCheck,
+  shapes: readonly TableShape[],
 ): Promise<DatabaseFinding[]> => {
   const { url, slot, topics } = check;
   if (topics.length === 0) return [];
-  const shapes = await tableShapesOf(connection, slot, topics);
   const needsPublication = shapes.some(({ problems }) => problems.some(({ isUnpublished }) => isUnpublished));
   const ofServer = (await serverProblemsOf(connection, slot, needsPublication)).map((problem) => ({
     ...problem,
@@ -91,10 +113,17 @@ export const checkDatabase = async (check: DatabaseCheck): Promise<DatabaseRepor
   const label = labelOf(check.url);
   const connection = new PostgresConnection(check.url, CHECKING);
   try {
-    const ofFollowing = await followingFindingsOf(connection, check);
+    const shapes = check.topics.length === 0 ? [] : await tableShapesOf(connection, check.slot, check.topics);
+    const ofFollowing = await followingFindingsOf(connection, check, shapes);
+    const ofZones = await zoneFindingsOf(connection, check, shapes);
     const ofOutlets = (await outletProblemsOf(connection, check.outlets)).map((each) => ({ ...each, stops: true }));
     const warnings = ofOutlets.length === 0 ? await outletWarningsOf(connection, check.outlets) : [];
-    return reportOf(label, [...ofFollowing, ...ofOutlets, ...warnings.map((each) => ({ ...each, stops: false }))]);
+    return reportOf(label, [
+      ...ofFollowing,
+      ...ofZones,
+      ...ofOutlets,
+      ...warnings.map((each) => ({ ...each, stops: false })),
+    ]);
   } catch (error) {
     const { message } = error as TidelineError;
     const { dbname, user } = connectionParametersOf(check.url);

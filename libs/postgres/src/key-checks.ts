@@ -1,6 +1,7 @@
 import { OID } from './column-json.js';
 import type { PostgresConnection } from './connection.js';
 import { hasOwnForm, isDeclaredAsNumber } from './key-forms.js';
+import { zoneOf } from './local-times.js';
 import type { Column } from './table-catalog.js';
 import type { TableShape } from './table-shapes.js';
 
@@ -43,6 +44,8 @@ const remedyOf = (
   }
   const isKindred = own === other || KINDRED.some((types) => types.includes(own) && types.includes(other));
   if (!isKindred || (other === 'bpchar' && is_same_size !== 't')) return 'Give both columns the same type';
+  if (other === 'timestamp' && zoneOf(child.shape.topic) !== zoneOf(parent.shape.topic))
+    return 'Give both topics the same postgres.timeZone';
   const isLoose = is_loose === 't' || ['interval', 'jsonb'].includes(other) || parent.column.base.element !== null;
   return isLoose
     ? "PostgreSQL takes different texts of this column as equal, so the join's function has to make the key's text"

@@ -1,4 +1,6 @@
+import type { TimeZone } from '#kernel';
 import { OID, toJsonOf } from './column-json.js';
+import { zoneOf } from './local-times.js';
 import type { Column } from './table-catalog.js';
 import type { TableShape } from './table-shapes.js';
 
@@ -26,10 +28,10 @@ const lowerCaseFormOf = (lowered: string): KeyForm => {
 };
 
 /** Returns the form that a join gives a field of this column: the field's value as a text. */
-const fieldFormOf = ({ base }: Column, isNumber: boolean): KeyForm => {
+const fieldFormOf = ({ base }: Column, isNumber: boolean, zone: TimeZone | null): KeyForm => {
   if (base.oid === OID.numeric) return isNumber ? asNumber : asIs;
   const converted: readonly number[] = [OID.bool, OID.bytea, OID.float4, OID.float8, OID.timestamp, OID.timestamptz];
-  const toJson = toJsonOf(base, isNumber);
+  const toJson = toJsonOf(base, isNumber, zone);
   return converted.includes(base.oid) ? (text) => String(JSON.parse(toJson(text))) : asIs;
 };
 
@@ -45,7 +47,7 @@ export const hasOwnForm = (shape: TableShape, column: Column): boolean => chosen
 const chosenFormOf = (shape: TableShape, column: Column): KeyForm =>
   column.baseName === 'citext'
     ? lowerCaseFormOf(shape.table!.lowered)
-    : fieldFormOf(column, isDeclaredAsNumber(shape, column) ?? true);
+    : fieldFormOf(column, isDeclaredAsNumber(shape, column) ?? true, zoneOf(shape.topic));
 
 /** Returns the form of each part of the topic's keys. */
 export const keyFormsOf = (shape: TableShape): KeyForm[] =>

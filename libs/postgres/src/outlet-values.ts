@@ -1,5 +1,7 @@
-import { TidelineError } from '#kernel';
+import { isDate } from 'node:util/types';
+import { TidelineError, type TimeZone } from '#kernel';
 import type { BaseType } from './column-json.js';
+import { readingTextOf } from './local-times.js';
 
 /* The reverse of column-json.ts. `json_to_recordset` reads most JSON values as they are, also arrays, and numbers that are given as text. */
 
@@ -26,6 +28,14 @@ const toUtc: ToColumn = (value) => {
   return utc?.replace('.000Z', fraction) ?? toTime(value);
 };
 
+/** A text without `Z` or an offset is a reading of the zone's clocks already. A schema's default or an upgrade may give a Date. */
+const toReadingIn =
+  (zone: TimeZone): ToColumn =>
+  (value) => {
+    const moment = toTime(isDate(value) ? value.getTime() : value);
+    return (typeof moment === 'string' && readingTextOf(zone, moment)) || moment;
+  };
+
 const BY_TYPE: Readonly<Record<number, ToColumn>> = {
   [BYTEA]: toBytes,
   [DATE]: toTime,
@@ -34,9 +44,10 @@ const BY_TYPE: Readonly<Record<number, ToColumn>> = {
 };
 
 /** Returns the function that prepares a field's value for its column. That function throws `invalid-value`. */
-export const toColumnOf = ({ oid, element }: BaseType): ToColumn => {
+export const toColumnOf = ({ oid, element }: BaseType, zone: TimeZone | null): ToColumn => {
+  if (oid === TIMESTAMP && zone !== null) return toReadingIn(zone);
   if (element === null) return (value) => (value === null ? null : (BY_TYPE[oid]?.(value) ?? value));
-  const toElement = toColumnOf(element);
+  const toElement = toColumnOf(element, zone);
   const toArray: ToColumn = (value) => (Array.isArray(value) ? value.map(toArray) : toElement(value));
   return toArray;
 };

@@ -2,6 +2,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { TidelineError, type OutletChange, type OutletTopic, type OutletWriter, type TargetState } from '#kernel';
 import { quotedName, quotedTable, quotedText, sqlStateOf, type PostgresConnection } from './connection.js';
 import { textOfProblem, textOfProblems } from './database-problem.js';
+import { zoneOf } from './local-times.js';
 import { outletNameOf, outletShapeOf, positionsStateOf, type OutletColumn } from './outlet-checks.js';
 import { jsonOfRows, toColumnOf, type ToColumn } from './outlet-values.js';
 import { STAMP_OF_TABLES, namesOf } from './table-catalog.js';
@@ -250,7 +251,7 @@ export class PostgresOutletWriter implements OutletWriter {
     const { problems, columns, identity } = await outletShapeOf(connection, this.topic);
     if (problems.length > 0) throw new TidelineError('bad-request', textOfProblems(problems));
     const sql = writeOf(quotedTable(this.topic.target), columns);
-    const toColumns = columns.map(({ base }) => toColumnOf(base));
+    const toColumns = columns.map(({ base }) => toColumnOf(base, zoneOf(this.topic)));
     return { fingerprint: hashOf(identity), sql, columns, toColumns, preparedOn: null };
   }
 

@@ -6,6 +6,7 @@
  * The intake stores the baseline as JSON in its state. Release 0.5.0 keeps that member as it is, and reads only the fingerprint.
  */
 import { createHash } from 'node:crypto';
+import { zoneOf } from './local-times.js';
 import type { CatalogTable, Column, TablePart } from './table-catalog.js';
 import { usedColumnsOf } from './table-rows.js';
 import type { DatabaseProblem } from './database-problem.js';
@@ -52,11 +53,14 @@ const digestOf = (value: unknown): string => hashOf(value).slice(0, 16);
 const streamPlaceOf = ({ columns }: CatalogTable, column: Column): number =>
   columns.filter(({ number, isGenerated }) => number < column.number && !isGenerated).length;
 
+/** Returns what the topic's zone adds to a hash. A topic in UTC adds nothing, so it has the hashes that earlier releases have stored. */
+const zonePartOf = ({ topic }: TableShape): string[] => (zoneOf(topic) === null ? [] : [topic.timeZone!]);
+
 /** The first fingerprint is the one that 0.5.0 computes, so that an upgrade neither copies a table nor reports a gap. */
 const firstFingerprintOf = (shape: TableShape, table: CatalogTable): string => {
   const { kind, fields, keys } = shape.topic;
   const columns = usedColumnsOf(shape).map(({ number, name, type, labels }) => [number, name, type, labels]);
-  const ofRows = [table.files, fields, columns, ...(keys === undefined ? [] : [keys])];
+  const ofRows = [table.files, fields, columns, ...(keys === undefined ? [] : [keys]), ...zonePartOf(shape)];
   return hashOf([table.oid, table.membership, table.isFiltered, kind === 'table' ? ofRows : null]);
 };
 
@@ -72,7 +76,11 @@ export const firstBaselineOf = (shape: TableShape, table: CatalogTable): Baselin
       publication: digestOf([table.membership, table.publicationVersion]),
       logging: digestOf(table.parts.filter(({ isLogged }) => !isLogged).map(({ oid }) => oid)),
       columns: digestOf(
-        isTable && [topic.fields, used.map(({ number, name, type, structure }) => [number, name, type, structure])],
+        isTable && [
+          topic.fields,
+          used.map(({ number, name, type, structure }) => [number, name, type, structure]),
+          ...zonePartOf(shape),
+        ],
       ),
       key: digestOf([keyIndex?.id, topic.keys]),
     },

@@ -2,6 +2,7 @@ import type { FollowedField, FollowedTopic } from '#kernel';
 import { toJsonOf } from './column-json.js';
 import { quotedName, quotedTable, tableNameOf, type PostgresConnection } from './connection.js';
 import type { DatabaseProblem } from './database-problem.js';
+import { zoneOf } from './local-times.js';
 import { ROLE, missingRightOf, type Role } from './own-role.js';
 import { catalogTablesOf, type CatalogTable, type Column, type UniqueIndex } from './table-catalog.js';
 import { harmOf, keyIndexOf, keyProblemOf } from './replica-identity.js';
@@ -158,7 +159,9 @@ const shapeOf = (
       add(
         `has no column ${field.column ?? field.name}. Delete the field ${field.name} from the topic's schema if no view needs it, or name another column for it in postgres.columns`,
       );
-    return column === undefined ? [] : { name: field.name, column, toJson: toJsonOf(column.base, field.isNumber) };
+    return column === undefined
+      ? []
+      : { name: field.name, column, toJson: toJsonOf(column.base, field.isNumber, zoneOf(topic)) };
   });
   const keys = (keyIndex?.columns ?? []).map((key) => table.columns.find(({ number }) => number === key)!);
   const used = [...fields.map(({ column }) => column), ...keys];

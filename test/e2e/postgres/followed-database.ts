@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach } from '@jest/globals';
 import pg from 'pg';
 import { checkDatabase, textOfProblem } from '#postgres';
-import { declaredFieldOf, followedTopicOf, type DeclaredTopic } from '#views';
+import { declaredFieldOf, followedTopicOf, outletTopicsOf, type DeclaredTopic } from '#views';
 import type { ClusterStatus } from '#wire';
 import { startPostgres, type PostgresOptions, type PostgresServer } from '../../support/postgres-server.js';
 import { startTestNode, type TestNode, type TestNodeOptions } from '../../support/test-node.js';
@@ -86,12 +86,13 @@ export class FollowedDatabase {
   }
 
   /** Returns the findings of the dry run, each as `warning: …` or `error: …`. */
-  async dryRun(topics: readonly DeclaredTopic[], url = this.url): Promise<string[]> {
+  async dryRun(topics: readonly DeclaredTopic[], url = this.url, processZone?: string): Promise<string[]> {
     const { findings } = await checkDatabase({
       url,
       slot: this.slot,
-      topics: topics.map((each) => followedTopicOf(each)!),
-      outlets: [],
+      topics: topics.flatMap((each) => followedTopicOf(each) ?? []),
+      outlets: outletTopicsOf(topics),
+      processZone,
       fieldOf: (name, field) =>
         declaredFieldOf(
           topics.find((each) => each.name === name)!,

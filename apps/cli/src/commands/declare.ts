@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { withoutDatabaseUrl } from '#kernel';
-import { databaseOf, type DatabaseOptions } from '../database-trial.js';
+import { TimeZone, withoutDatabaseUrl } from '#kernel';
+import { databaseOf, processZone, type DatabaseOptions } from '../database-trial.js';
 import { UsageError } from '../exit-code.js';
 import { terminalText } from '../terminal-text.js';
 
@@ -14,6 +14,10 @@ export const registerDeclareCommand = (program: Command): void => {
     )
     .option('--postgres <url>', "the database; by default a node's: TIDELINE_POSTGRES, or postgres in tideline.yaml")
     .option('--postgres-slot <name>', "the name of the publication, if it exists already; by default a node's")
+    .option(
+      '--timezone <zone>',
+      'the zone in which your application writes the columns of the type timestamp: UTC, or a name such as Europe/Berlin',
+    )
     .addHelpText(
       'after',
       `
@@ -28,13 +32,22 @@ cannot be followed, no file is printed, and the exit code is 1.
 
 Example: \`tideline declare orders customers > src/tables.ts\``,
     )
-    .action(async (names: string[], given: DatabaseOptions) => {
+    .action(async (names: string[], given: DatabaseOptions & { readonly timezone?: string }) => {
       if (names.some((name) => withoutDatabaseUrl(name) !== name))
         throw new UsageError("the database's URL belongs after --postgres");
+      const timeZone = given.timezone;
+      if (timeZone !== undefined && TimeZone.named(timeZone) === null)
+        throw new UsageError(`--timezone ${timeZone}: UTC, or a name such as Europe/Berlin or America/New_York`);
       const { url, slot } = await databaseOf(given);
       if (url === null) throw new UsageError('declare needs a database: give --postgres URL, or set TIDELINE_POSTGRES');
       const { declareDatabase } = await import('#postgres');
-      const { source, notes } = await declareDatabase({ url, publication: slot, names });
+      const { source, notes } = await declareDatabase({
+        url,
+        publication: slot,
+        names,
+        timeZone,
+        processZone: processZone(),
+      });
       console.log(source);
       for (const note of notes) process.stderr.write(`tideline: ${terminalText(note)}\n`);
     });

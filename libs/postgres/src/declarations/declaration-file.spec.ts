@@ -33,7 +33,7 @@ const table = (origin: string, columns = [column('id')], more: Partial<Described
 });
 
 const fileOf = (...tables: DescribedTable[]): ReturnType<typeof declarationFileOf> =>
-  declarationFileOf({ tables, refusals: [], viewCount: 0, moneyScale: 2 });
+  declarationFileOf({ tables, refusals: [], viewCount: 0, moneyScale: 2, localZones: [] });
 
 test('a table becomes a topic, and a foreign key a function that lists its parts in the order of the key', () => {
   const orders = table('orders', [column('id'), column('at', 'timestamptz')], { keys: ['id', 'at'] });
@@ -126,7 +126,13 @@ test('two enums of one name each get their list, and a topic keeps its variable'
 });
 
 test('one note has the number of SQL views', () => {
-  const { notes } = declarationFileOf({ tables: [table('t')], refusals: [], viewCount: 90, moneyScale: 2 });
+  const { notes } = declarationFileOf({
+    tables: [table('t')],
+    refusals: [],
+    viewCount: 90,
+    moneyScale: 2,
+    localZones: [],
+  });
   expect(notes).toEqual(['not declared: 90 SQL views, since PostgreSQL logs no changes of a view']);
 });
 
@@ -170,7 +176,9 @@ test('no text of the database begins a line, not even within a topic that is a c
     table(text, columns, { comment: text, references }),
     table('t', columns.toReversed(), { references }),
   ];
-  expect(declarationFileOf({ tables, refusals: [text], viewCount: 0, moneyScale: 2 }).source).not.toMatch(/^evil/m);
+  expect(
+    declarationFileOf({ tables, refusals: [text], viewCount: 0, moneyScale: 2, localZones: [] }).source,
+  ).not.toMatch(/^evil/m);
 });
 
 test.each([

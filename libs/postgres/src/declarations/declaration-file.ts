@@ -1,9 +1,19 @@
 /** Writes the file that `tideline declare` prints. The same tables always give the same text. */
 import { createHash } from 'node:crypto';
 import { comparisonCaveatOf } from '../comparison-caveats.js';
+import { isUtc } from '../local-times.js';
+import { proposedZoneOf, zoneQuestionOf } from '../zone-checks.js';
 import type { DescribedColumn, DescribedReference, DescribedTable, DescribedTables } from './described-tables.js';
 import { keepsText, schemaOf } from './field-schemas.js';
-import { isCertain, isJoinable, keyAdviceOf, keyFunctionOf, needsFieldKeys, type KeyPart } from './key-functions.js';
+import {
+  dependsOnZone,
+  isCertain,
+  isJoinable,
+  keyAdviceOf,
+  keyFunctionOf,
+  needsFieldKeys,
+  type KeyPart,
+} from './key-functions.js';
 import { PREAMBLE_NAMES, Preamble } from './preamble.js';
 import { looksSecret } from './secret-columns.js';
 import { UniqueNames, camelCaseOf, commentOf, literalOf, propertyOf } from './source-text.js';
@@ -11,7 +21,7 @@ import { UniqueNames, camelCaseOf, commentOf, literalOf, propertyOf } from './so
 export interface DeclarationFile {
   /** It has no line break at its end. */
   readonly source: string;
-  /** Each note tells the user of a table, column or join that the file lacks. The file's comments say the same. */
+  /** Each note tells the user of a table, column, join or zone that the file lacks. The file's comments say the same. */
   readonly notes: readonly string[];
 }
 
@@ -120,7 +130,27 @@ class DeclarationWriter {
       ...blocks,
       refusals.map((each) => commentOf(`Not declared: ${each}`)).join('\n'),
     ];
-    return { source: parts.filter((part) => part !== '').join('\n\n'), notes: [...left, ...this.notes] };
+    return {
+      source: parts.filter((part) => part !== '').join('\n\n'),
+      notes: [...left, ...this.notes, ...this.zoneNotes()],
+    };
+  }
+
+  /** A schema can have hundreds of such columns, so one note asks for all of them. */
+  private zoneNotes(): string[] {
+    const { timeZone, localZones } = this.described;
+    const columns = [...this.tables.values()].flatMap((table) =>
+      this.timestampsOf(table).map((name) => `${table.origin}.${name}`),
+    );
+    const question = timeZone === undefined ? zoneQuestionOf(columns, localZones) : null;
+    const command = `tideline declare --timezone ${proposedZoneOf(localZones)} prints the option for all topics`;
+    return question === null ? [] : [`warning: ${question}. ${command}`];
+  }
+
+  private timestampsOf(table: NamedTable): string[] {
+    return table.columns
+      .filter((column) => column.type === 'timestamp' && this.omissionOf(table, column) === null)
+      .map(({ name }) => name);
   }
 
   private blockOf(table: NamedTable): string[] {
@@ -142,9 +172,13 @@ class DeclarationWriter {
     const renamed = columns
       .filter((column) => fields.get(column.name) !== column.name && this.omissionOf(table, column) === null)
       .map(({ name }) => `${propertyOf(fields.get(name)!)}: ${literalOf(name)}`);
+    const { timeZone, localZones } = this.described;
+    const timestamps = this.timestampsOf(table);
+    const question = timeZone === undefined ? zoneQuestionOf(timestamps, localZones) : null;
     const options = [
       `table: ${literalOf(origin)}`,
       keys.some((key) => needsFieldKeys(columnOf(table, key))) && `keys: 'fields'`,
+      timeZone !== undefined && timestamps.length > 0 && `timeZone: ${literalOf(timeZone)}`,
       renamed.length > 0 && `columns: { ${renamed.join(', ')} }`,
     ];
     return [
@@ -155,6 +189,7 @@ class DeclarationWriter {
       '  value: z.object({',
       ...columns.flatMap((column) => this.fieldOf(table, column)).map((line) => `    ${line}`),
       '  }),',
+      ...(question === null ? [] : [`  ${commentOf(`The ${question}.`)}`]),
       `  postgres: { ${options.filter(Boolean).join(', ')} },`,
       `  onError: 'halt',`,
       '});',
@@ -190,6 +225,10 @@ class DeclarationWriter {
       other: columnOf(parent, key),
     }));
     if (parts.some(({ own }) => this.omissionOf(table, own) !== null)) return 'one of its columns has no field';
+    const { timeZone, localZones } = this.described;
+    const mayBeLocal = timeZone === undefined ? localZones.length > 0 : !isUtc(timeZone);
+    if (mayBeLocal && parts.some(dependsOnZone))
+      return 'it compares a date with a timestamp that may not be in UTC; give both columns the same type';
     return parts.every(({ other }) => isJoinable(other))
       ? parts
       : "the key has PostgreSQL's text of an array or of JSON";

@@ -5,6 +5,7 @@ import { PostgresConnection, labelOf, tableNameOf } from '../connection.js';
 import { textOfProblems } from '../database-problem.js';
 import { declaredTypesOf, scalarOf } from '../field-checks.js';
 import { tableShapesOf, type TableShape } from '../table-shapes.js';
+import { localZonesOf, type LocalZone } from '../zone-checks.js';
 
 export interface DescribedColumn extends ComparedColumn {
   readonly name: string;
@@ -54,6 +55,9 @@ export interface DescribedTables {
   readonly viewCount: number;
   /** See `DatabaseLocale`. */
   readonly moneyScale: number;
+  /** The zone of the `timestamp` columns, if the user has named it. */
+  readonly timeZone?: string | undefined;
+  readonly localZones: readonly LocalZone[];
 }
 
 export interface TableChoice {
@@ -61,10 +65,16 @@ export interface TableChoice {
   readonly publication: string;
   /** The tables as `postgres.table` takes them. Without any, all tables of the users' schemas are chosen. */
   readonly names: readonly string[];
+  readonly timeZone?: string | undefined;
+  /** The zone of the user's process. Default: UTC. */
+  readonly processZone?: string | undefined;
 }
 
 /** The planner overestimates the recursive queries, and would spend most of the time on compiling them. */
-const READING = { name: 'tideline-declare', settings: { default_transaction_read_only: 'on', jit: 'off' } };
+const READING = {
+  name: 'tideline-declare',
+  settings: { default_transaction_read_only: 'on', jit: 'off', TimeZone: null },
+};
 
 /** A partition is followed through its table. The tables of extensions and the positions of outlets are not the application's. */
 const USER_TABLES = `
@@ -168,7 +178,7 @@ const describe = async (
 
 const readTables = async (
   connection: PostgresConnection,
-  { publication, names }: TableChoice,
+  { publication, names, timeZone, processZone }: TableChoice,
 ): Promise<DescribedTables> => {
   // All queries see the same catalog, even beside a migration.
   await connection.rows('begin isolation level repeatable read');
@@ -191,7 +201,8 @@ const readTables = async (
     else tables.push(await describe(connection, shape, references));
   }
   const [{ scale }] = await connection.rows('select scale(1::money::numeric)');
-  return { tables, refusals, viewCount: found.filter(isView).length, moneyScale: Number(scale) };
+  const localZones = await localZonesOf(connection, processZone);
+  return { tables, refusals, viewCount: found.filter(isView).length, moneyScale: Number(scale), timeZone, localZones };
 };
 
 /** Returns the tables in the order of their names. @throws (rejects) TidelineError `bad-option` for the URL, or `not-ready` */

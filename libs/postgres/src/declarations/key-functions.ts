@@ -30,6 +30,10 @@ export const isCertain = ({ own, other }: KeyPart): boolean =>
   !(other.type === 'bpchar' && other.sizes.length === 0) &&
   (own.type === other.type || FAMILIES.some((family) => family.test(own.type) && family.test(other.type)));
 
+/** The function takes a date for its midnight in UTC, which a `timestamp` with a `timeZone` is not. */
+export const dependsOnZone = ({ own, other }: KeyPart): boolean =>
+  [own.type, other.type].sort().join() === 'date,timestamp';
+
 const numericOf = (value: string, { own, other }: KeyPart, preamble: Preamble): string => {
   const isText = kindOf(own) === 'text';
   if (kindOf(other) === 'float') return `String(${isText ? `Number(${value})` : value})`;

@@ -69,9 +69,9 @@ export const pgMoney = z
   .pipe(z.number(pgRefusal('a number', 'z.string()')));`,
   pgDate: String.raw`
 /**
- * A time as a Date, which drops the microseconds. A date is its midnight in UTC, and a timestamp without a zone is taken
- * as UTC, so read them with getUTCFullYear and the like. Infinity and the years outside of 1 to 9999 are errors.
- * Compare two of them with <, or by getTime(): === asks whether they are the same object.
+ * A time as a Date, which drops the microseconds. A date is its midnight in UTC, so read it with getUTCFullYear and the
+ * like. A timestamp is taken as UTC, unless its topic has a timeZone. Infinity and the years outside of 1 to 9999 are
+ * errors. Compare two of them with <, or by getTime(): === asks whether they are the same object.
  */
 export const pgDate = z
   .unknown()
@@ -128,7 +128,7 @@ export const pgDayOf = (date: Date) => date.toISOString().slice(0, 10) as PgDayT
  * A time in a key or a foreign key, as the text '2026-03-01T07:10:11.000000Z'. To compare, join or find it by a Date,
  * give pgTimeOf(date). The text of toISOString() has three decimal places, so it is never equal, and sorts wrongly.
  */
-export const pgTimeText = pgKeyText(/\\.\\d{6}Z$|^\\d{5}| BC$|infinity$/, '2026-03-01T07:10:11.000000Z').brand<'pgTimeText'>();
+export const pgTimeText = pgKeyText(/\\.\\d{6}(0?Z|-\\d\\d:\\d\\d)$|^\\d{5}| BC$|infinity$/, '2026-03-01T07:10:11.000000Z').brand<'pgTimeText'>();
 export const pgTimeOf = (date: Date) => date.toISOString().replace('Z', '000Z') as z.output<typeof pgTimeText>;`,
   pgNumericKey: `
 /**

@@ -59,6 +59,14 @@ describe('the declaration', () => {
     expect(() => topic('t', { value, postgres: { into: 't', where: () => true } })).toThrow('where goes only with');
   });
 
+  test('has a timeZone only with a table, and only by its full name', () => {
+    const declare = (timeZone: string) => topic('t', { value: order, postgres: { table: 't', timeZone } });
+    expect(followedTopicOf(declare('Europe/Berlin'))).toMatchObject({ timeZone: 'Europe/Berlin' });
+    for (const name of ['Berlin', 'EST', '+01:00', '']) expect(() => declare(name)).toThrow('the full name of a zone');
+    const postgres = { outbox: 'outbox', timeZone: 'UTC' };
+    expect(() => topic('t', { events: { seen: order }, postgres })).toThrow('timeZone goes only with');
+  });
+
   test('of a link table needs no fields', () => {
     for (const value of [z.object({}), z.strictObject({}), v.object({}), type({})])
       expect(numbersOf(value)).toEqual({});

@@ -128,7 +128,7 @@ export const followedTopicOf = (declared: DeclaredTopic): FollowedTopic | null =
   const { view } = declared.settings;
   if (kind === 'table' && (view?.kind === 'none' || VIEW_LIMIT_NAMES.some((limit) => view?.[limit])))
     throw wrong(declared, 'postgres.table needs a view without expiry or eviction, which copies are compared with');
-  const { keys, where } = declared.postgres!;
+  const { keys, where, timeZone } = declared.postgres!;
   const followed: FollowedTopic = {
     name: declared.name,
     kind,
@@ -136,6 +136,7 @@ export const followedTopicOf = (declared: DeclaredTopic): FollowedTopic | null =
     fields: postgresFieldsOf(declared),
     ...(keys === 'fields' && { keys }),
     ...(where !== undefined && { isFiltered: true }),
+    ...(timeZone !== undefined && { timeZone }),
   };
   followedTopics.set(declared, followed);
   return followed;

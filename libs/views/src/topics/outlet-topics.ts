@@ -21,7 +21,8 @@ export const outletTopicOf = (declared: DeclaredTopic): OutletTopic | null => {
     const isDate = choicesAt(output, field.name).some((choice) => choice.isDate);
     return { ...field, types: isDate ? [...types, 'date'] : types };
   });
-  return { name, target: postgres.into, fields };
+  const { into, timeZone } = postgres;
+  return { name, target: into, fields, ...(timeZone !== undefined && { timeZone }) };
 };
 
 /** Returns the outlets of these topics. @throws TidelineError `bad-option`, also if two would delete each other's rows */

@@ -1,4 +1,4 @@
-import type { GivenTopicSettings } from '#kernel';
+import { TimeZone, type GivenTopicSettings } from '#kernel';
 import { isOrdinaryFunction } from './upgrade.js';
 
 /**
@@ -18,7 +18,7 @@ import { isOrdinaryFunction } from './upgrade.js';
  * | column | JSON |
  * |---|---|
  * | `bigint`, `numeric` | text, or a number if the field is declared as one. A value from 2^53 on stays text, and so does one of up to six decimal places that a number would change. Longer fractions are rounded |
- * | `timestamptz`, `timestamp` (taken as UTC) | `"2026-03-01T07:10:11.000000Z"` |
+ * | `timestamptz`, `timestamp` (in UTC or in `timeZone`) | `"2026-03-01T07:10:11.000000Z"` |
  * | other numbers, `boolean`, `json`, `jsonb`, arrays | themselves; `NaN` and `Infinity` are text |
  * | `bytea` | Base64 |
  * | the rest | PostgreSQL's text, with ISO dates and intervals |
@@ -40,6 +40,19 @@ import { isOrdinaryFunction } from './upgrade.js';
  * `keys: 'fields'` gives each part of the key the form that a field of that column has, so that a join by a foreign key finds its row. A time
  * is then in ISO form, `bytea` in Base64, a boolean `true` or `false`, and `citext` in lower case. The `numeric` 7.50 is `7.5`, unless the
  * topic declares that column as a text field. With the default, `'text'`, each part is PostgreSQL's text.
+ *
+ * `timeZone: 'America/New_York'` names the zone in which the table's `timestamp` columns are written, also those of arrays and domains.
+ * TypeORM and `pg` write the local time of their process, and Prisma writes UTC. A topic gets the moments in UTC, also in the keys of
+ * `keys: 'fields'`, so topics that you join by such a column need the same zone. A table of `into` gets the zone's local times. When the zone
+ * changes, the node reads or fills the table again, except that `'UTC'` is the same as no zone.
+ *
+ * - A time that the clocks show twice is the earlier moment, as `pg` reads it. PostgreSQL's `AT TIME ZONE` takes the later one.
+ *   Only `timestamptz` can tell the two apart.
+ * - A time that the clocks skip, such as 02:30, is the same moment as 03:30. Its text has a seventh decimal place, so their keys differ.
+ * - The last hours of the year 9999 keep their local time and have an offset, if they are in the year 10000 in UTC.
+ * - The option leaves `date`, ranges and composite types as they are, and also infinity and the years outside of 1 to 9999.
+ * - The zone's rules are those of the node's version of Node. If a country changes them, stored times do not follow, so keep future times
+ *   in `timestamptz` if they are in a key.
  */
 export type PostgresRows<Field extends string = string, Row = any> =
   | {
@@ -50,6 +63,8 @@ export type PostgresRows<Field extends string = string, Row = any> =
       readonly where?: ((row: Row) => boolean | null | undefined) | undefined;
       /** With `fields`, each part of the key has the form of a field, as joins by foreign keys need. Default `text`. */
       readonly keys?: 'text' | 'fields' | undefined;
+      /** The zone in which the columns of the type `timestamp` are written, such as `Europe/Berlin`. Default `UTC`. */
+      readonly timeZone?: string | undefined;
     }
   | {
       readonly into: string;
@@ -57,6 +72,8 @@ export type PostgresRows<Field extends string = string, Row = any> =
       readonly columns?: Readonly<Partial<Record<Field, string>>>;
       readonly where?: undefined;
       readonly keys?: undefined;
+      /** The zone in which the columns of the type `timestamp` are to be written. Default `UTC`. */
+      readonly timeZone?: string | undefined;
     };
 
 /**
@@ -82,13 +99,14 @@ export interface PostgresBinding {
   readonly columns?: Readonly<Record<string, string>>;
   readonly where?: ((row: any) => unknown) | undefined;
   readonly keys?: 'text' | 'fields' | undefined;
+  readonly timeZone?: string | undefined;
 }
 
 const isName = (value: unknown): boolean => typeof value === 'string' && /^[^\0]+$/.test(value);
 
 export const postgresProblem = (postgres: unknown, hasEvents: boolean): string | null => {
   if (postgres === undefined) return null;
-  const { columns = {}, where, keys, ...named } = (postgres ?? {}) as PostgresBinding;
+  const { columns = {}, where, keys, timeZone, ...named } = (postgres ?? {}) as PostgresBinding;
   const given = Object.entries(named).filter(([, name]) => name !== undefined);
   const kinds = hasEvents ? ['outbox', 'messages'] : ['table', 'into'];
   if (given.length !== 1 || !kinds.includes(given[0][0]) || !isName(given[0][1]))
@@ -99,6 +117,10 @@ export const postgresProblem = (postgres: unknown, hasEvents: boolean): string |
     return "postgres.where must be an ordinary function, neither SQL nor async, as (row) => row.region === 'eu'";
   if (keys !== undefined && keys !== 'text' && keys !== 'fields')
     return "postgres.keys is 'text', which is the default, or 'fields'";
+  if (timeZone !== undefined && hasEvents)
+    return 'postgres.timeZone goes only with postgres.table or postgres.into, since the value of an event is JSON already';
+  if (timeZone !== undefined && TimeZone.named(timeZone) === null)
+    return "postgres.timeZone is 'UTC', or the full name of a zone, such as 'Europe/Berlin'";
   return typeof columns === 'object' && !Array.isArray(columns) && Object.values(columns ?? [null]).every(isName)
     ? null
     : "postgres.columns has the name of a column for each field, as { total: 'total_cents' }";

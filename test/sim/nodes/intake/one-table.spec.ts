@@ -143,6 +143,17 @@ test('a filter takes effect only at its level, and the status says so until then
   })().finally(() => Object.assign(THIS_PROGRAM, { level }));
 });
 
+test('a timeZone takes effect only at its level, so that no earlier program takes its times as UTC', async () => {
+  const { level } = THIS_PROGRAM;
+  const views = viewsOf(BY_LENGTH, 3).replace("table: 'notes'", "$&, timeZone: 'Asia/Tokyo'");
+  await onNotes(async (notes) => {
+    Object.assign(THIS_PROGRAM, { level: LEVEL_OF.tableZones - 1 });
+    await notes.restart(views);
+    await notes.untilProblem('intake-unbound', /timeZone, .* once all nodes run 0.7.0/);
+    expect(notes.shop.database.slot).toBeNull();
+  })().finally(() => Object.assign(THIS_PROGRAM, { level }));
+});
+
 test.each(['has left the filter', 'is deleted'])(
   'a view shows no state without a row that enters the filter with an unchanged large value, and %s when that is read',
   (fate) =>

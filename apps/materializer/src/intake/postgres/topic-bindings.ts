@@ -16,9 +16,9 @@ import { hasRecords } from '../topic-records.js';
 const FOLLOW_TIMEOUT_MS = 5_000;
 const WAY_OUT = 'Take postgres out of its declaration, give it another name, or delete it and run: tideline apply FILE';
 
-/** Returns the cluster's level from which the intake takes this declaration. A node of 0.5.0 would ignore `where` and `keys`. */
-export const levelOf = ({ keys, isFiltered }: FollowedTopic): number =>
-  keys || isFiltered ? LEVEL_OF.tableOptions : 0;
+/** Returns the cluster's level from which the intake takes this declaration. A node of an earlier release would ignore these options. */
+export const levelOf = ({ keys, isFiltered, timeZone = 'UTC' }: FollowedTopic): number =>
+  timeZone !== 'UTC' ? LEVEL_OF.tableZones : keys || isFiltered ? LEVEL_OF.tableOptions : 0;
 
 export interface BindingParts {
   /** The kind of the node's source. */
@@ -63,7 +63,10 @@ export class TopicBindings {
 
   problemsOf(declared: readonly DeclaredTopic[]): NodeProblem[] {
     return this.existing(declared).flatMap(({ follows, topic: { name, partitions, intake } }) => {
-      const waits = `topic ${name} has postgres.where or postgres.keys, so its declaration takes effect once all nodes run 0.6.0 or later`;
+      const waits =
+        levelOf(follows) === LEVEL_OF.tableZones
+          ? `topic ${name} has postgres.timeZone, so its declaration takes effect once all nodes run 0.7.0 or later`
+          : `topic ${name} has postgres.where or postgres.keys, so its declaration takes effect once all nodes run 0.6.0 or later`;
       if (this.parts.cluster.describe().level < levelOf(follows))
         return { code: 'intake-unbound', view: '', detail: waits };
       const obstacle = this.obstacles.get(partitions[0].group);
