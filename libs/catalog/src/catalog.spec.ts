@@ -2,6 +2,7 @@ import { mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import pg from 'pg';
 import { asLogTime, asOffset, asPartitionId, type Clock } from '#kernel';
 import { inspectCatalogFile } from './catalog-file.js';
 import { openCatalog, type Catalog } from './catalog.js';
@@ -256,4 +257,19 @@ describe('opening a catalog', () => {
     expect(withoutPassword('sqlite::memory:')).toBe('sqlite::memory:');
     expect(withoutPassword('postgres://u@h/d')).toBe('postgres://u@h/d');
   });
+});
+
+const CERTIFICATE = 'test/support/certificates/authority.pem';
+
+test.each<[string, unknown]>([
+  ['schema=public&connection_limit=5', false],
+  ['ssl=false', false],
+  ['sslaccept=strict', {}],
+  ['sslaccept=strict&sslmode=disable', false],
+  [`sslaccept=strict&sslcert=${CERTIFICATE}`, { ca: expect.stringContaining('CERTIFICATE') }],
+  ['sslmode=require&sslaccept=accept_invalid_certs', { rejectUnauthorized: false }],
+  ['sslmode=verify-full&sslaccept=accept_invalid_certs', {}],
+])("a catalog's URL with ?%s gives the driver the TLS that it means", (query, ssl) => {
+  const { url } = dataSourceOptions(`postgres://db/archive?${query}`) as { url: string };
+  expect(new pg.Client(url).ssl).toEqual(ssl);
 });

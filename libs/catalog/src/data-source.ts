@@ -34,6 +34,22 @@ export const sqliteFileOf = (url: string): string | null =>
 
 export const dialectOf = (url: string): Dialect => (url.startsWith('sqlite:') ? 'sqlite' : 'postgres');
 
+/**
+ * The driver ignores the parameters that it does not know, so Prisma's `sslaccept=strict` would leave a connection without TLS. It also
+ * takes `ssl=false` for true. This adds what those mean in the driver's words, since the last value of a parameter counts.
+ */
+function driverUrlOf(url: string): string {
+  const { ssl, sslmode, sslaccept, sslcert, sslkey } = Object.fromEntries(new URLSearchParams(url.split('?')[1]));
+  const additions = [
+    ssl === 'false' && 'ssl=0',
+    sslaccept === 'strict' && sslmode !== 'disable' && 'sslmode=verify-full',
+    sslaccept === 'accept_invalid_certs' && (sslmode === 'prefer' || sslmode === 'require') && 'sslmode=no-verify',
+    // To Prisma, `sslcert` is the server's authority.
+    sslaccept === 'strict' && sslcert && !sslkey && `sslcert=&sslrootcert=${encodeURIComponent(sslcert)}`,
+  ];
+  return [url, ...additions.filter(Boolean)].join('&');
+}
+
 export function dataSourceOptions(url: string): DataSourceOptions {
   const dialect = dialectOf(url);
   const shared = {
@@ -68,7 +84,7 @@ export function dataSourceOptions(url: string): DataSourceOptions {
   return {
     ...shared,
     type: 'postgres',
-    url,
+    url: driverUrlOf(url),
     poolSize: POOL_SIZE,
     connectTimeoutMS: CONNECT_TIMEOUT_MS,
     applicationName: 'tideline',

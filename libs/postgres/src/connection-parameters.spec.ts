@@ -16,6 +16,46 @@ test.each([
   expect(connectionParametersOf(url, {})).toMatchObject(expected);
 });
 
+const TUNING =
+  'connection_limit=5&pool_timeout=10&socket_timeout=5&statement_cache_size=0&pgbouncer=true&max_idle_connection_lifetime=9' +
+  '&statement_timeout=1000&query_timeout=1000&lock_timeout=1000&idle_in_transaction_session_timeout=1000&uselibpqcompat=true';
+
+test.each([
+  ['schema=public', ''],
+  [TUNING, ''],
+  ['ssl=false', 'sslmode=disable'],
+  ['ssl=0&sslmode=disable', 'sslmode=disable'],
+  ['ssl=1', 'sslmode=verify-full&sslrootcert=system'],
+  ['ssl=1&sslrootcert=ca.pem', 'sslmode=verify-full&sslrootcert=ca.pem'],
+  ['ssl=no-verify', 'sslmode=require'],
+  ['sslmode=verify-ca&ssl=no-verify', 'sslmode=verify-ca'],
+  ['sslmode=no-verify', 'sslmode=require'],
+  ['sslaccept=strict', 'sslmode=verify-full&sslrootcert=system'],
+  ['sslmode=require&sslaccept=strict&sslcert=ca.pem', 'sslmode=verify-full&sslrootcert=ca.pem'],
+  ['sslmode=disable&sslaccept=strict', 'sslmode=disable'],
+  ['schema=public&sslcert=ca.pem', 'sslmode=verify-ca&sslrootcert=ca.pem'],
+  ['schema=public&sslcert=ca.pem&sslmode=verify-full', 'sslmode=verify-full&sslrootcert=ca.pem'],
+  ['schema=public&sslcert=own.pem&sslkey=own.key', 'sslcert=own.pem&sslkey=own.key'],
+  ['sslmode=require&sslaccept=accept_invalid_certs&sslcert=ca.pem', 'sslmode=require'],
+  ['sslmode=verify-full&sslaccept=accept_invalid_certs', 'sslmode=verify-full'],
+])('?%s of Prisma or pg is the ?%s of psql', (query, ofPsql) => {
+  const [given, expected] = [query, ofPsql].map((each) => connectionParametersOf(`postgres://db/shop?${each}`, {}));
+  expect(given).toEqual(expected);
+});
+
+test("Prisma's parameters do not weaken the TLS that a variable asks for", () => {
+  const env = { PGSSLMODE: 'verify-full', PGSSLROOTCERT: 'own.pem' };
+  for (const query of ['sslidentity=own.p12', 'sslaccept=accept_invalid_certs', 'sslaccept=strict'])
+    expect(connectionParametersOf(`postgres://db?${query}`, env)).toMatchObject({
+      sslmode: 'verify-full',
+      sslrootcert: 'own.pem',
+    });
+  expect(connectionParametersOf('postgres://db?sslaccept=strict', { PGSSLMODE: 'disable' }).sslmode).toBe(
+    'verify-full',
+  );
+  expect(connectionParametersOf('postgres://db', { PGSSLMODE: 'no-verify' }).sslmode).toBe('require');
+});
+
 test('variables give what the URL leaves out', () => {
   const env = { PGHOST: 'other', PGPORT: '7', PGUSER: 'ada', PGPASSWORD: 'p', PGSSLMODE: 'require', PGDATABASE: 'd' };
   expect(connectionParametersOf('postgres://db?sslmode=disable', env)).toMatchObject({
@@ -29,10 +69,16 @@ test('variables give what the URL leaves out', () => {
 });
 
 test.each([
-  ['postgres://ada:s3cret@db/shop?schema=public', 'the parameter schema is not supported'],
+  ['postgres://ada:s3cret@db/shop?schema=sales', "write that schema before each table's name"],
+  ['postgres://ada:s3cret@db/shop?ssl=false&sslmode=verify-full', 'ssl=false contradicts the parameter sslmode'],
+  ['postgres://ada:s3cret@db/shop?sslrootcert=ca.pem&ssl=0', 'ssl=0 contradicts the parameter sslrootcert'],
+  ['postgres://ada:s3cret@db/shop?ssl=yes', 'the parameter ssl must be'],
+  ['postgres://ada:s3cret@db/shop?sslaccept=stirct', 'the parameter sslaccept must be strict or'],
+  ['postgres://ada:s3cret@db/shop?sslmode=require&uselibpqcompat=false', 'write sslmode=verify-full'],
+  ['postgres://ada:s3cret@db/shop?sslmdoe=require', 'the parameter sslmdoe is not supported'],
   ['postgres://ada:s3cret@db/shop?target_session_attrs=standby', 'the parameter target_session_attrs must be'],
   ['postgres://ada:s3cret@db/shop?sslnegotiation=direct', 'needs sslmode=require'],
-  ['postgres://ada:s3cret@db/shop?sslmode=no-verify', 'the parameter sslmode must be disable or allow or'],
+  ['postgres://ada:s3cret@db/shop?sslmode=verify', 'the parameter sslmode must be disable or allow or'],
   ['postgres://ada:s3cret@db/shop?sslmode', 'the parameter sslmode has no value'],
   ['postgres://ada:s3cret@db/shop?gssencmode=require', 'the parameter gssencmode must be'],
   ['postgres://ada:s3cret@db/shop?connect_timeout=soon', 'the parameter connect_timeout must be'],

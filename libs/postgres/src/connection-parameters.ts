@@ -1,6 +1,7 @@
 /**
  * Reads a URL and the PG* variables as libpq, and so `psql`, reads them. The driver's own reading differs in TLS, and ignores what it does
- * not know. No message quotes the URL, since any part of a mistyped one may be a password.
+ * not know. No message quotes the URL, since any part of a mistyped one may be a password. The parameters that only Prisma or the
+ * driver knows are translated to those of libpq, with at least the protection that they give there.
  *
  *   postgres://[USER[:PASSWORD]@][HOST][:PORT][/DATABASE][?NAME=VALUE&…]
  */
@@ -35,6 +36,8 @@ const PARAMETERS = {
   sslcert: { variable: 'PGSSLCERT' },
   sslkey: { variable: 'PGSSLKEY' },
   sslpassword: {},
+  // Prisma's name for a file of PKCS #12 with the client's certificate and its key.
+  sslidentity: {},
   ssl_min_protocol_version: { variable: 'PGSSLMINPROTOCOLVERSION', values: TLS_VERSIONS },
   ssl_max_protocol_version: { variable: 'PGSSLMAXPROTOCOLVERSION', values: TLS_VERSIONS },
   sslcertmode: { variable: 'PGSSLCERTMODE', values: ['allow', 'disable'] },
@@ -55,6 +58,31 @@ const PARAMETERS = {
   requirepeer: { variable: 'PGREQUIREPEER', values: [] },
   sslcrldir: { variable: 'PGSSLCRLDIR', values: [] },
 } satisfies Record<string, Parameter>;
+
+/** Only Prisma's URLs have these. In such a URL, `sslcert` names the server's authority, and not the client's certificate. */
+const OF_PRISMA = [
+  'schema',
+  'sslaccept',
+  'sslidentity',
+  // These tune Prisma's pool. A connection finds out by itself whether it leads to a pooler.
+  'connection_limit',
+  'pool_timeout',
+  'socket_timeout',
+  'max_connection_lifetime',
+  'max_idle_connection_lifetime',
+  'statement_cache_size',
+  'pgbouncer',
+];
+
+const OF_DRIVER = [
+  'ssl',
+  'uselibpqcompat',
+  // These limit the application's statements. They would end a table snapshot, or the wait for a new slot.
+  'statement_timeout',
+  'query_timeout',
+  'lock_timeout',
+  'idle_in_transaction_session_timeout',
+];
 
 const IGNORED = new Set([
   // Each connection sets these itself. The intake recognizes its connections by their name.
@@ -88,6 +116,8 @@ export const DEFAULT_CONNECT_TIMEOUT = '5';
 
 type Name = keyof typeof PARAMETERS;
 type Given = { [Each in Name]?: string };
+/** The parameters of a URL, with those that libpq lacks. */
+type Written = Given & Readonly<Record<string, string | undefined>>;
 type Defaulted = 'host' | 'port' | 'dbname' | 'user' | 'passfile' | 'connect_timeout' | `ssl${SslDefaulted}`;
 type SslDefaulted = 'mode' | 'rootcert' | 'crl' | 'cert' | 'key';
 
@@ -113,23 +143,75 @@ const decoded = (text = ''): string => {
   throw refused(`a % begins no encoded character; ${ENCODING}`);
 };
 
-const givenIn = (url: string): Given => {
+const writtenIn = (url: string): Written => {
   const parts = URL_PARTS.exec(url);
   if (parts === null) throw refused(`it is not postgres://USER:PASSWORD@HOST:PORT/DATABASE; ${ENCODING}`);
   const [user, password, address, host, port, dbname] = parts.slice(1, 7).map((part) => decoded(part));
   const named = Object.entries({ user, password, host: address || host, port, dbname });
-  const given: Given = Object.fromEntries(named.filter(([, value]) => value !== ''));
+  const given: Record<string, string> = Object.fromEntries(named.filter(([, value]) => value !== ''));
   let mayBePassword = false;
   for (const pair of parts[7]?.split('&').filter(Boolean) ?? []) {
     const [name, value] = pair.split(/=(.*)/s, 2).map((part) => decoded(part));
-    const isKnown = Object.hasOwn(PARAMETERS, name) || IGNORED.has(name);
-    if ((name === 'ssl' && value === 'true') || (name === 'requiressl' && value === '1')) given.sslmode = 'require';
-    else if (isKnown && value !== undefined) given[name as Name] = value;
+    const isKnown = Object.hasOwn(PARAMETERS, name) || IGNORED.has(name) || [...OF_PRISMA, ...OF_DRIVER].includes(name);
+    if ((name === 'ssl' && value === 'true') || (name === 'requiressl' && value === '1')) given['sslmode'] = 'require';
+    else if (isKnown && value !== undefined) given[name] = value;
     else if (mayBePassword) throw refused(`the parameter after the password is not supported; ${ENCODING}`);
-    else throw refused(`the parameter ${name} ${isKnown ? 'has no value' : 'is not supported'}`);
+    else
+      throw refused(
+        `the parameter ${name} ${isKnown ? 'has no value' : 'is not supported: correct its name, or remove it'}`,
+      );
     mayBePassword = /(password|secret|_key)$/.test(name);
   }
   return given;
+};
+
+/** Returns what has the server checked in full, against the system's authorities unless others are named. */
+const fullCheckOf = (sslrootcert: string | undefined, env: Environment): Given => ({
+  sslmode: 'verify-full',
+  sslrootcert: sslrootcert || env['PGSSLROOTCERT'] || 'system',
+});
+
+/** libpq takes `ssl=true` for `sslmode=require`, so that value does not get here. As in the driver, `sslmode` outranks `ssl`. */
+const tlsOfDriver = (written: Written, env: Environment): Given => {
+  const { ssl, uselibpqcompat = 'true', sslmode, sslrootcert } = written;
+  if (uselibpqcompat !== 'true')
+    throw refused(
+      'sslmode always means what it means to psql: remove uselibpqcompat, and write sslmode=verify-full to check the server',
+    );
+  if (ssl === undefined) return {};
+  if (ssl === '1') return sslmode ? {} : fullCheckOf(sslrootcert, env);
+  if (ssl === 'no-verify') return sslmode ? {} : { sslmode: 'require' };
+  if (ssl !== 'false' && ssl !== '0') throw refused('the parameter ssl must be true, false, 1, 0 or no-verify');
+  const other = Object.keys(written).find((name) => /^ssl./.test(name) && written[name] !== 'disable');
+  if (other !== undefined) throw refused(`ssl=${ssl} contradicts the parameter ${other}: remove one of them`);
+  return { sslmode: 'disable' };
+};
+
+/** With `prefer`, libpq goes on without TLS if a certificate is refused or cannot be read. So a file of Prisma's makes TLS a must. */
+const withTlsOfPrisma = (written: Written, env: Environment): Given => {
+  if (!OF_PRISMA.some((name) => name in written)) return written;
+  const { sslcert, sslaccept, ...others } = written;
+  if (sslaccept !== undefined && sslaccept !== 'strict' && sslaccept !== 'accept_invalid_certs')
+    throw refused('the parameter sslaccept must be strict or accept_invalid_certs');
+  const isOfClient = Boolean(written.sslkey ?? env['PGSSLKEY']);
+  const given: Given = isOfClient ? written : others;
+  const authority = isOfClient || sslaccept === 'accept_invalid_certs' ? undefined : sslcert;
+  const sslmode = given.sslmode || env['PGSSLMODE'] || '';
+  if (given.sslmode === 'disable') return given;
+  if (sslaccept === 'strict') return { ...given, ...fullCheckOf(given.sslrootcert ?? authority, env) };
+  if (authority)
+    return { sslrootcert: authority, ...given, sslmode: sslmode === 'verify-full' ? sslmode : 'verify-ca' };
+  return given.sslidentity && !sslmode.startsWith('verify-') ? { ...given, sslmode: 'require' } : given;
+};
+
+const givenIn = (url: string, env: Environment): Given => {
+  const written = writtenIn(url);
+  // If another schema were ignored, a table of the same name in `public` would be followed.
+  if (written['schema'] && written['schema'] !== 'public')
+    throw refused(
+      "the parameter schema can only be public: remove it, and write that schema before each table's name, as in table: 'sales.orders'",
+    );
+  return withTlsOfPrisma({ ...written, ...tlsOfDriver(written, env) }, env);
 };
 
 const defaultHostOf = (port: string): string =>
@@ -138,12 +220,14 @@ const defaultHostOf = (port: string): string =>
 
 /** @throws TidelineError `bad-option`, which names the parameter or the variable that cannot be honoured */
 export const connectionParametersOf = (url: string, env: Environment = process.env): ConnectionParameters => {
-  const inUrl = givenIn(url);
+  const inUrl = givenIn(url, env);
   const given: Given = {};
   const spellingOf = (name: Name): string =>
     name in inUrl ? `the parameter ${name}` : `the variable ${(PARAMETERS[name] as Parameter).variable}`;
   for (const [name, { variable = '', values }] of Object.entries(PARAMETERS) as [Name, Parameter][]) {
-    const value = inUrl[name] ?? env[variable];
+    const text = inUrl[name] ?? env[variable];
+    // The driver says no-verify where libpq says require.
+    const value = name === 'sslmode' && text === 'no-verify' ? 'require' : text;
     if (value === undefined || value === '') continue;
     if (values?.includes(value) === false)
       throw refused(`${spellingOf(name)} ${values.length > 0 ? `must be ${values.join(' or ')}` : 'is not supported'}`);
@@ -179,6 +263,6 @@ export const connectionParametersOf = (url: string, env: Environment = process.e
     sslcert: join(folder, 'postgresql.crt'),
     sslkey: join(folder, 'postgresql.key'),
     ...given,
-    ...(given.sslcertmode === 'disable' && { sslcert: '' }),
+    ...(given.sslcertmode === 'disable' && { sslcert: '', sslidentity: '' }),
   };
 };

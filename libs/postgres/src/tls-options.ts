@@ -23,10 +23,14 @@ const rootsOf = (parameters: ConnectionParameters, env: Environment): SecureCont
   );
 };
 
-const identityOf = ({ sslcert, sslkey, sslpassword }: ConnectionParameters): SecureContextOptions => {
+const identityOf = ({ sslcert, sslkey, sslidentity, sslpassword }: ConnectionParameters): SecureContextOptions => {
+  if (sslidentity) return { pfx: readFileSync(sslidentity), passphrase: sslpassword };
   if (!existsSync(sslcert)) return {};
   const key = statSync(sslkey, { throwIfNoEntry: false });
-  if (key === undefined) throw new Error(`the certificate ${sslcert} needs its key ${sslkey}, which does not exist`);
+  if (key === undefined)
+    throw new Error(
+      `the certificate ${sslcert} needs its key ${sslkey}, which does not exist. If it is the server's authority, as in Prisma's URLs, write sslrootcert instead of sslcert`,
+    );
   // A key of root may be read by its group.
   if (process.platform !== 'win32' && (key.mode & (key.uid === 0 ? 0o037 : 0o077)) !== 0)
     throw new Error(`the key ${sslkey} is not used while others can read it: chmod 600`);
@@ -42,7 +46,7 @@ const isCertificateOf = (host: string, certificate: X509Certificate): boolean =>
 
 /** @throws if a file is missing or cannot be used */
 export const tlsOptionsOf = (parameters: ConnectionParameters, env: Environment): ConnectionOptions => {
-  const { host, sslmode, sslcert, sslkey } = parameters;
+  const { host, sslmode, sslcert, sslkey, sslidentity } = parameters;
   const roots = rootsOf(parameters, env);
   const options = {
     ...roots,
@@ -61,7 +65,8 @@ export const tlsOptionsOf = (parameters: ConnectionParameters, env: Environment)
           : new Error(`the server's certificate is not for ${host}`),
     };
   } catch (cause) {
-    const files = options.key === undefined ? parameters.sslcrl : `${sslcert} with ${sslkey} and sslpassword`;
+    const identity = sslidentity ? `${sslidentity} with sslpassword` : `${sslcert} with ${sslkey} and sslpassword`;
+    const files = (options.key ?? options.pfx) === undefined ? parameters.sslcrl : identity;
     throw new Error(`${files} cannot be used: ${(cause as Error).message}`, { cause });
   }
 };

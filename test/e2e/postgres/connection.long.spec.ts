@@ -165,6 +165,18 @@ const pem = (name: string): string => readFileSync(`test/support/certificates/${
     expect(await refusalOf(urlOf('second', 'sslmode=require'))).toContain('requires a valid client certificate');
   });
 
+  test("checks the server and shows a client's identity as Prisma's URL says", async () => {
+    const outcome = (user: string, query: string, host?: string): Promise<string> =>
+      ours(urlOf(user, `schema=public&hostaddr=127.0.0.1&${query}`, secure, host), {}, false);
+    const identity = 'sslidentity=test/support/certificates/second.p12';
+    expect(await outcome('second', `sslaccept=strict&sslcert=${authority}&${identity}&sslpassword=opens`)).toBe('tls');
+    expect(await outcome('postgres', `sslaccept=accept_invalid_certs&sslcert=${stranger}`)).toBe('tls');
+    for (const query of ['sslaccept=strict', `sslcert=${stranger}`, `${identity}&sslpassword=wrong`])
+      expect([query, await outcome('postgres', query)]).toEqual([query, 'refused']);
+    expect(await outcome('postgres', `sslaccept=strict&sslcert=${authority}`, 'other.example')).toBe('refused');
+    expect(await refusalOf(urlOf('postgres', `sslmode=require&sslcert=${authority}`))).toContain('write sslrootcert');
+  });
+
   test('says why TLS fails', async () => {
     expect(await refusalOf(urlOf('postgres', 'sslmode=require', plain))).toContain('the server has no TLS');
     expect(await refusalOf(urlOf('postgres', 'sslmode=verify-ca'))).toContain('give sslrootcert=FILE');

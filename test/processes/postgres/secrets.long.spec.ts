@@ -113,7 +113,7 @@ const titleOf = (pid: number): string => execFileSync('ps', ['-ww', '-o', 'args=
     ['a URL in another option', (url) => ['start', '--join', url], 2, '--join = "(hidden)"'],
     ['a mistyped option', (url) => ['apply', 'views.ts', `--postgress=${url}`], 2, 'unknown option'],
     ['another scheme', (url) => ['start', '--postgres', url.replace('postgres', 'pg')], 2, 'must be postgres://'],
-    ['an unknown parameter', (url) => ['start', '--postgres', `${url}?schema=a`], 2, 'schema is not supported'],
+    ['an unknown parameter', (url) => ['start', '--postgres', `${url}?shema=a`], 2, 'shema is not supported'],
     ['a slash in it', (url) => ['start', '--postgres', url.replace('%2F', '/')], 2, 'write / as %2F'],
   ])('shows not with %s', async (_case, args, expectedCode, text) => {
     const env = { TIDELINE_POSTGRES: url, TIDELINE_DATA_DIR: join(projectFolder(), 'data'), TIDELINE_BASE_PORT: '0' };

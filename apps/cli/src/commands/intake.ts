@@ -20,7 +20,19 @@ A topic that has had other writers is never bound to a table.
 The URL of --postgres names one host. Its parameters, the PG variables and
 .pgpass mean what they mean to psql. The node keeps its own application_name,
 and ignores tuning that Node cannot apply, such as tcp_user_timeout. It refuses
-a parameter by name if ignoring it would be unsafe, such as require_auth.`;
+a parameter by name if ignoring it would be unsafe, such as require_auth.
+
+The URLs of Prisma and of the pg driver work too. The node ignores their pools
+and timeouts, such as connection_limit and statement_timeout. schema can only be
+public, since a topic names any other schema before its table. For TLS:
+- sslmode=require and ssl=true encrypt, and check the server only if there is a
+  root certificate, as in psql. So does no-verify. Version 8 of pg always checks
+  it for those two; sslmode=verify-full&sslrootcert=system does the same.
+- sslaccept=strict and ssl=1 mean sslmode=verify-full, by default against the
+  system's authorities. ssl=false and ssl=0 mean sslmode=disable.
+- Beside a parameter that only Prisma has, sslcert without sslkey names the
+  server's authority, and sslidentity has the client's certificate and key. Such
+  paths begin at the working directory, and not at the folder prisma.`;
 
 const GAP_NOTES = `
 The events of an outbox or of messages exist only in PostgreSQL's log. So after
