@@ -5,6 +5,7 @@ import { fieldWarningsOf, type FieldLookup } from './field-checks.js';
 import { keyWarningsOf } from './key-checks.js';
 import { outletProblemsOf, outletShapeOf, outletWarningsOf } from './outlet-checks.js';
 import { missingRightOf } from './own-role.js';
+import { printableSql } from './printable-sql.js';
 import { serverProblemsOf, type ServerProblem } from './server-checks.js';
 import { tableShapesOf, type TableShape } from './table-shapes.js';
 import { localZonesOf, timestampsAmong, zoneQuestionOf } from './zone-checks.js';
@@ -101,7 +102,12 @@ const followingFindingsOf = async (
 
 /** Keeps only what is printed of each finding, and begins with how to get a role for Tideline alone. */
 const reportOf = (label: string, found: readonly DatabaseFinding[]): DatabaseReport => {
-  const findings = found.map(({ detail, sql, stops, topic }) => ({ detail, sql, stops, topic }));
+  const findings = found.map(({ detail, sql, stops, topic }) => ({
+    detail,
+    sql: sql && printableSql(sql),
+    stops,
+    topic,
+  }));
   const ofRights = found.filter(({ roleAdvice }) => roleAdvice !== undefined);
   const stops = ofRights.some((each) => each.stops);
   const advice = (ofRights.at(0)?.roleAdvice ?? []).map((detail) => ({ detail, sql: null, stops, topic: null }));

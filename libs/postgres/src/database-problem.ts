@@ -1,3 +1,5 @@
+import { printableSql } from './printable-sql.js';
+
 /** Something that is wrong in the database. */
 export interface DatabaseProblem {
   readonly detail: string;
@@ -15,7 +17,7 @@ export interface DatabaseProblem {
 /** Returns the problems as one line, for the status or an error. */
 export const textOfProblems = (problems: readonly DatabaseProblem[]): string =>
   [
-    ...problems.map(({ detail, sql }) => (sql === null ? detail : `${detail}. Run: ${sql}`)),
+    ...problems.map(({ detail, sql }) => (sql === null ? detail : `${detail}. Run: ${printableSql(sql)}`)),
     ...new Set(problems.flatMap(({ roleAdvice }) => roleAdvice?.map((line) => line.trim()).join(' ') ?? [])),
   ].join(' · ');
 

@@ -5,6 +5,7 @@ import { textOfProblem, textOfProblems } from './database-problem.js';
 import { zoneOf } from './local-times.js';
 import { outletNameOf, outletShapeOf, positionsStateOf, type OutletColumn } from './outlet-checks.js';
 import { jsonOfRows, toColumnOf, type ToColumn } from './outlet-values.js';
+import { printableSql } from './printable-sql.js';
 import { STAMP_OF_TABLES, namesOf } from './table-catalog.js';
 
 const PAGE_KEYS = 1000;
@@ -151,7 +152,7 @@ export class PostgresOutletWriter implements OutletWriter {
     private readonly connect: () => PostgresConnection,
   ) {
     this.outlet = outletNameOf(topic.target);
-    this.removalAdvice = `DELETE FROM tideline.positions WHERE outlet = ${quotedText(this.outlet)};`;
+    this.removalAdvice = `DELETE FROM tideline.positions WHERE outlet = ${printableSql(quotedText(this.outlet))};`;
   }
 
   async inspect(): Promise<TargetState> {

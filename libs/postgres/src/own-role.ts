@@ -5,6 +5,7 @@
  */
 import { quotedName } from './connection.js';
 import type { DatabaseProblem } from './database-problem.js';
+import { printableSql } from './printable-sql.js';
 
 /** A role with this name, or with this word as its comment, can be Tideline's own. */
 const OWN_ROLE = 'tideline';
@@ -34,7 +35,7 @@ const adviceOf = ({ name, isMarked, members, securedTable }: Role): string[] | n
   const adviceToCreate = (other: string): string[] => [
     'Create a role for Tideline alone, put it into the URL of --postgres, and repeat the dry run:',
     `  CREATE ROLE ${other} LOGIN PASSWORD '…';${other === OWN_ROLE ? '' : ` COMMENT ON ROLE ${other} IS '${OWN_ROLE}';`}`,
-    `If only Tideline uses the present role, mark it instead: COMMENT ON ROLE ${quotedName(name)} IS '${OWN_ROLE}';`,
+    `If only Tideline uses the present role, mark it instead: COMMENT ON ROLE ${printableSql(quotedName(name))} IS '${OWN_ROLE}';`,
   ];
   if (!isMarked && name !== OWN_ROLE)
     return [`The application may use the role ${name} too, ${withheld}`, ...adviceToCreate(OWN_ROLE)];
@@ -48,7 +49,7 @@ const adviceOf = ({ name, isMarked, members, securedTable }: Role): string[] | n
   return [
     `The role ${name} shares its rights with its members (${members.join(', ')}), ${withheld}`,
     'If they need nothing from that role, end their membership, and repeat the dry run:',
-    `  REVOKE ${quotedName(name)} FROM ${members.map(quotedName).join(', ')};`,
+    printableSql(`  REVOKE ${quotedName(name)} FROM ${members.map(quotedName).join(', ')};`),
   ];
 };
 

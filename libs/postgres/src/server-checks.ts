@@ -29,7 +29,8 @@ const SERVER = `
     exists (select from pg_publication where pubname = $1) has_publication, getdatabaseencoding() as encoding,
     (select bool_and(has_function_privilege(oid, 'execute')) from pg_proc
       where proname = 'pg_logical_emit_message' and proargtypes[2] = 'text'::regtype) may_send_messages,
-    (select min(rolname::text) from pg_roles where rolname in ('rds_replication', 'azure_pg_admin', 'cloudsqlsuperuser')) service_role,
+    (select min(rolname::text) from pg_roles
+      where rolname in ('rds_replication', 'azure_pg_admin', 'cloudsqlsuperuser', 'neon_superuser', 'supabase_admin')) service_role,
     current_setting('max_replication_slots') max_replication_slots, current_setting('max_wal_senders') max_wal_senders,
     (select count(*) from pg_replication_slots where slot_name <> $1 and not temporary) other_slots,
     (select count(*) from pg_stat_replication where not starts_with(application_name, '${APPLICATION_PREFIX}')) other_senders`;
@@ -46,6 +47,7 @@ export const isOutdated = (version: number): boolean =>
 const LOGICAL_PARAMETER: Readonly<Record<string, string>> = {
   rds_replication: 'rds.logical_replication = 1',
   cloudsqlsuperuser: 'cloudsql.logical_decoding = on',
+  neon_superuser: 'logical replication to enabled',
 };
 
 /**
@@ -115,9 +117,9 @@ export const serverProblemsOf = async (
       },
     shortageOf('max_replication_slots', 'other_slots'),
     shortageOf('max_wal_senders', 'other_senders'),
-    // Azure does not let its customers change this setting, so a problem in the status would never end.
+    // Azure and Neon do not let their customers change this setting, so a problem in the status would never end.
     server['keep_size'] === '-1' &&
-      (service === 'azure_pg_admin'
+      (service === 'azure_pg_admin' || service === 'neon_superuser'
         ? warning(`${unbounded}. Set an alert on the server's storage`)
         : { ...limit, code: 'slot-unbounded' as const }),
     isOutdated(version) && {

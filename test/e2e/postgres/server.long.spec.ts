@@ -1,6 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { topic } from '#views';
+import { terminalText } from '../../../apps/cli/src/terminal-text.js';
 import { hasPostgres } from '../../support/postgres-server.js';
 import { untilTrue } from '../../support/until-true.js';
 import { FollowedDatabase } from './followed-database.js';
@@ -81,12 +82,38 @@ const untilRows = (db: FollowedDatabase): Promise<void> =>
       expect(findings).not.toContain('ALTER SYSTEM');
       await db.follow([orders]);
       await db.untilProblem(/^slot-unbounded/);
-      await db.sql('alter role rds_replication rename to azure_pg_admin');
+      const adviceAs = async (former: string, role: string): Promise<string[]> => {
+        await db.sql(`alter role ${former} rename to ${role}`);
+        return db.dryRun([orders]);
+      };
+      expect(await adviceAs('rds_replication', 'supabase_admin')).toEqual([
+        expect.stringMatching(/Set max_slot_wal_keep_size = '10GB' in the parameters of your database service$/),
+      ]);
+      expect(await adviceAs('supabase_admin', 'neon_superuser')).toEqual([
+        expect.stringMatching(/Set an alert on the server's storage$/),
+      ]);
+      await db.sql('alter role neon_superuser rename to azure_pg_admin');
       await db.untilNoProblem();
     } finally {
       await db.sql('alter system reset max_slot_wal_keep_size');
-      await db.sql('drop role if exists rds_replication, azure_pg_admin; select pg_reload_conf()');
+      await db.sql(
+        'drop role if exists rds_replication, supabase_admin, neon_superuser, azure_pg_admin; select pg_reload_conf()',
+      );
     }
+  });
+
+  test('gets SQL that works although a terminal shows no control character of a name', async () => {
+    const name = 'it\'s\n"a\\b"\u202e';
+    const quoted = `"${name.replaceAll('"', '""')}"`;
+    await db.sql(`create table ${quoted} (n int not null); create unique index "by\tn" on ${quoted} (n)`);
+    const topics = [
+      topic('odd', { value: z.object({ n: z.int() }), postgres: { table: name } }),
+      topic('filled', { value: z.object({ n: z.int() }), postgres: { into: `${name}2` } }),
+    ];
+    const statements = (await db.dryRun(topics)).map((line) => /Run: (.*)/s.exec(line)![1]);
+    expect(statements).toHaveLength(2);
+    for (const statement of statements) await db.sql(terminalText(statement));
+    expect(await db.dryRun(topics)).toEqual([]);
   });
 
   test('leaves its publication to a pg_restore that is under way', async () => {

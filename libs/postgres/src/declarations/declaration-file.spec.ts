@@ -222,6 +222,24 @@ test("a column with a general name is judged by its table's name", () => {
   expect(tables.map((name) => looksSecret(column('key', 'text'), name))).toEqual([true, true, false]);
 });
 
+test.each([
+  ['session', 'sid', 'varchar', true],
+  ['my_session_store', 'sess', 'json', true],
+  ['Session', 'id', 'text', true],
+  ['auth.user_sessions', 'session_id', 'bpchar', true],
+  ['sessions', 'id', 'int8', false],
+  ['training_sessions', 'id', 'uuid', false],
+  ['page_views', 'session_id', 'text', false],
+  ['calls', 'sid', 'text', false],
+])('in the table %s, whether the column %s of the type %s is the secret of a login is %s', (origin, name, type, is) => {
+  expect(looksSecret(column(name, type), origin)).toBe(is);
+});
+
+test('a vector has a remark on its size', () => {
+  const { source } = fileOf(table('chunks', [column('id'), column('embedding', 'vector', { sizes: [1536] })]));
+  expect(source).toMatch(/\/\/ This vector takes about 17 kB in each row.*\n +embedding: z.string\(\)/);
+});
+
 test('a secret is a comment, also where a foreign key repeats it, and a secret key makes its whole topic one', () => {
   const visits = table('visits', [column('id'), column('session', 'text', { repeats: ['token'] })]);
   const { source, notes } = fileOf(table('sessions', [column('token', 'text')]), visits);

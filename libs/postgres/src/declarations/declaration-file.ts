@@ -64,6 +64,13 @@ const HEAD = `// Printed by \`tideline declare\`. Edit it as you like: a node st
 const omissionOf = ({ origin }: DescribedTable, column: DescribedColumn): string | null =>
   looksSecret(column, origin) ? OMISSIONS.secret : column.obstacle && OMISSIONS[column.obstacle];
 
+/** An embedding of pgvector arrives as a text, with about eleven characters for each dimension. */
+const sizeRemarkOf = ({ type, sizes }: DescribedColumn): string | null => {
+  if (type !== 'vector' && type !== 'halfvec') return null;
+  const size = sizes.length === 0 ? '11 bytes for each dimension' : `${Math.ceil((sizes[0] * 11) / 1000)} kB`;
+  return `This vector takes about ${size} in each row, in memory and on disk. Delete the field unless a view needs it.`;
+};
+
 const columnOf = ({ columns }: DescribedTable, name: string): DescribedColumn =>
   columns.find((each) => each.name === name)!;
 
@@ -201,8 +208,10 @@ class DeclarationWriter {
     const isKey = table.keys.includes(name);
     const field = `${propertyOf(table.fields.get(name)!)}: ${schemaOf(column, isKey, this.preamble)},`;
     const caveat = comparisonCaveatOf(column);
+    const sizeRemark = sizeRemarkOf(column);
     const above = [
       ...(comment === null ? [] : [commentOf(literalOf(comment))]),
+      ...(sizeRemark === null ? [] : [commentOf(sizeRemark)]),
       ...(caveat === null || (caveat.isMended && !keepsText(column, isKey))
         ? []
         : [commentOf(`This column ${caveat.text}.`)]),

@@ -6,6 +6,7 @@ import { textOfProblems } from '../database-problem.js';
 import { declaredTypesOf, scalarOf } from '../field-checks.js';
 import { tableShapesOf, type TableShape } from '../table-shapes.js';
 import { localZonesOf, type LocalZone } from '../zone-checks.js';
+import { tellingNameOf } from './secret-columns.js';
 
 export interface DescribedColumn extends ComparedColumn {
   readonly name: string;
@@ -21,7 +22,7 @@ export interface DescribedColumn extends ComparedColumn {
   readonly isReferenced: boolean;
   /** Whether it is in a foreign key. */
   readonly isReferring: boolean;
-  /** The names of the columns whose values it repeats by foreign keys, directly or through further tables. */
+  /** The `tellingNameOf` each column whose values it repeats by foreign keys, directly or through further tables. */
   readonly repeats: readonly string[];
   /** Why no topic can have it, or null. */
   readonly obstacle: 'generated' | 'unreadable' | null;
@@ -126,12 +127,13 @@ const describedRows = async <Row>(
 ): Promise<Row[]> => (await connection.rows(sql, values)).map(({ described }) => JSON.parse(described!) as Row);
 
 const repeatsOf = (references: readonly ReferenceRow[], table: number, column: string): string[] => {
-  const found = new Map([[`${table} ${column}`, { table, column }]]);
+  const found = new Map([[`${table} ${column}`, { table, column, telling: column }]]);
   for (const each of found.values())
-    for (const { parent, pairs } of references.filter(({ child }) => child === each.table))
+    for (const { parent, name, pairs } of references.filter(({ child }) => child === each.table))
       for (const [own, other] of pairs)
-        if (own === each.column) found.set(`${parent} ${other}`, { table: parent, column: other });
-  return [...found.values()].slice(1).map((each) => each.column);
+        if (own === each.column)
+          found.set(`${parent} ${other}`, { table: parent, column: other, telling: tellingNameOf(name, other) });
+  return [...found.values()].slice(1).map(({ telling }) => telling);
 };
 
 const describe = async (

@@ -20,14 +20,24 @@ const ABOUT = /_(id|type|kind|name|count|status|at|algorithm|version|policy|symb
 /** Only the table's name says what such a column has, as in `api_keys.key`. */
 const GENERAL = /^(key|value|hash|digest)$/i;
 
+/** Whoever has the id of a login's session is that user. These are the names of `express-session`'s stores, and of their kin. */
+const SESSION_COLUMN =
+  /session[^.]*\.(sid|sess)$|(^|\.|(user|auth|login|web|http|express|spring)_)sessions?\.(session_)?id$/;
+
 const NUMBER_TYPE = /^(int[248]|numeric)$/;
 const HARMLESS_TYPE = /^(bool|date|time(stamp)?(tz)?|interval|float[48]|money)$/;
+
+/** Returns a name that says without its table what a column has. */
+export const tellingNameOf = (table: string, column: string): string => {
+  if (SESSION_COLUMN.test(snakeCaseOf(`${table}.${column}`))) return 'session_key';
+  return GENERAL.test(column) ? `${table}_${column}` : column;
+};
 
 /** A column that refers to a secret has the same values, whatever its own name is. */
 export const looksSecret = ({ name, repeats, type, labels }: DescribedColumn, table = ''): boolean =>
   labels.length === 0 &&
   !HARMLESS_TYPE.test(type) &&
-  [GENERAL.test(name) ? `${table}_${name}` : name, ...repeats]
+  [tellingNameOf(table, name), ...repeats]
     .map((each) => snakeCaseOf(each).replace(/[^a-z\d]+/g, '_'))
     .some(
       (each) =>

@@ -1,7 +1,6 @@
 /** Turns texts of the database into parts of a TypeScript file. Nothing from the database may reach that file in another way. */
+import { HIDDEN } from '../printable-sql.js';
 
-/** These characters end a line, cannot be seen, or change the direction of the text. */
-const HIDDEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
 
 export const visible = (text: string): string =>
