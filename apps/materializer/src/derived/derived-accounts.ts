@@ -1,9 +1,10 @@
 import type { Clock } from '#kernel';
+import type { MapView } from '#maps';
 import type { HaltableAccount, HaltedView, Tally } from '../memory/accounts.js';
 import type { HostedViews } from '../partition/hosted-views.js';
 import { sumOf, workingStateOf } from './derived-reports.js';
 import type { DerivedVersions } from './derived-versions.js';
-import type { RunningView } from './running-view.js';
+import type { Placement, RunningView } from './running-view.js';
 
 /** The part of DerivedViews that an account works with. */
 export interface DerivedHost {
@@ -49,25 +50,47 @@ export class DerivedAccount implements HaltableAccount {
     tally.add('workingState', workingStateOf(running), running.heapBytes);
   }
 
+  /** If one value of a join has more pairs than the sources have entries, the reason names that value as the likely cause. */
   halt(reason: string): HaltedView | null {
     const { running, versions, host } = this;
+    const { busiestPairs, busiestValueText } = running.dataflow;
     const isNewest = running === versions.newest;
-    host.drop(running, reason);
-    return isNewest ? haltedViewOf(versions, host.hosted) : null;
+    const isForPairs = busiestPairs > sumOf(sourceMapsOf(running.placement, host.hosted), ({ entries }) => entries);
+    const wasBehind = running.feeds.some(({ hasWork, commitOffset, input }) => hasWork || commitOffset > input.offset);
+    host.drop(
+      running,
+      isForPairs ? `${busiestValueText}, and ${reason}, or when those rows have been corrected` : reason,
+    );
+    return isNewest ? haltedViewOf(versions, host.hosted, { isForPairs, wasBehind }) : null;
   }
 }
 
+const sourceMapsOf = ({ plan }: Placement, hosted: HostedViews): MapView[] =>
+  plan.sources.flatMap(({ view }) => hosted.find(view)?.partitions ?? []).flatMap((partition) => partition?.view ?? []);
+
 /** The result outlives the dropped version, and must not refer to it. */
-const haltedViewOf = (versions: DerivedVersions, hosted: HostedViews): HaltedView => {
+const haltedViewOf = (
+  versions: DerivedVersions,
+  hosted: HostedViews,
+  { isForPairs, wasBehind }: { readonly isForPairs: boolean; readonly wasBehind: boolean },
+): HaltedView => {
   const halt = versions.halt!;
+  const digestsOf = (): string =>
+    sourceMapsOf(halt.placement, hosted)
+      .map(({ digest }) => digest)
+      .join();
+  const digests = digestsOf();
   return {
     // A view that has halted for a defect since then stays halted.
     get isHalted() {
       return versions.halt === halt;
     },
     get sourceEntries() {
-      const partitions = halt.placement.plan.sources.flatMap(({ view }) => hosted.find(view)?.partitions ?? []);
-      return sumOf(partitions, (partition) => partition?.view.entries ?? 0);
+      return sumOf(sourceMapsOf(halt.placement, hosted), ({ entries }) => entries);
+    },
+    // Only a build can count the value's rows again, so any change that the view has not applied may be the correction.
+    get mayBeMended() {
+      return isForPairs && (wasBehind || digestsOf() !== digests);
     },
     resume: () => versions.resume(),
   };

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { NO_OFFSET, toTidelineError } from '#kernel';
+import { NO_OFFSET, revealed, toTidelineError } from '#kernel';
 import { count, sum, table, type ViewDeclaration } from '#views';
 import { encodeBatch } from '#wire';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
@@ -144,6 +144,28 @@ test('a join on values is built again, and does not halt, when more rows change 
   await time.until(log.append({ topic: 'numbers', partition: 0 }, encodeBatch(records, { createTime: 1 })));
   await time.advance(2000);
   expect([await get('pairs', 'all'), halts]).toEqual(['{"pairs":3001}', []]);
+});
+
+test('a view whose pairs of one value outgrow the memory names that value, and is built again once its rows are corrected', async () => {
+  const numbers = table<number>('numbers');
+  const pairs = numbers.joinMany(numbers, Number, Number, () => '.'.repeat(200)).view({ name: 'pairs', version: 1 });
+  const { time, log, halts, put, get } = open([pairs], { memoryBytes: MEMORY_BYTES / 4 }, 0.5);
+  const writeAll = async (numberOf: (n: number) => number): Promise<void> => {
+    const records = Array.from({ length: 400 }, (_, n) => ({
+      key: Buffer.from(`k${n}`),
+      value: Buffer.from(`${numberOf(n)}`),
+    }));
+    await time.until(log.append({ topic: 'numbers', partition: 0 }, encodeBatch(records, { createTime: 1 })));
+    await time.advance(60_000);
+  };
+  await put('first', -1);
+  await writeAll(() => 7);
+  expect([revealed(await get('pairs')), halts]).toEqual([
+    expect.stringMatching(/160,000 pairs for the value "7".* --memory allows.*when those rows have been corrected/),
+    ['pairs'],
+  ]);
+  await writeAll((n) => n);
+  expect([await get('pairs', 'k3/k3'), halts]).toEqual([`"${'.'.repeat(200)}"`, ['pairs']]);
 });
 
 test('a view stays halted while room comes and goes, and returns once it lasts', async () => {

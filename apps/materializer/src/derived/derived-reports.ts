@@ -113,11 +113,14 @@ export const waitProblemsOf = (versions: DerivedVersions): NodeProblem[] => {
   return isBrief && view.shown.showsPart ? [] : [{ code: 'view-not-whole', view: name, detail }];
 };
 
-/** Returns nothing while the view is changing, or lacks a row whose call was stopped. Hosts of an external topic have their own log times, and are not compared. */
+/**
+ * Returns nothing while the view is changing, lacks a row whose call was stopped, or lacks the changes of a halted join. Hosts of an external
+ * topic have their own log times, and are not compared.
+ */
 export const derivedDigestsOf = ({ name, newest }: DerivedVersions): DerivedDigest[] => {
   if (newest === null || !newest.isSettled || newest.placement.topics.some(({ external }) => external)) return [];
   const { dataflow, feeds, placement } = newest;
-  if (dataflow.deadRows.hasOverrun) return [];
+  if (dataflow.deadRows.hasOverrun || dataflow.runawayReason !== null) return [];
   const positions = feeds.map(({ target, input }) => [target.id, target.partition, input.sourceId, input.offset]);
   // Another release may store the same rows in other bytes, or may have corrected a result. Its hosts are not compared with this one.
   const inputs = JSON.stringify([THIS_PROGRAM.level, placement.plan.id, positions, dataflow.nextExpiries]);

@@ -160,6 +160,66 @@ class Node {
 const filled = async (views: readonly AnyDerivedView[] = [totalBy()], rows = 1000, declared?: DeclaredTopic) =>
   (await new Node().start(views, declared)).append(range(rows).map((n) => recordOf(n)));
 
+describe('a view whose join has too many pairs for one value', () => {
+  const orders = table<Order>('orders');
+  const nameOf = ({ name }: Order): string => name;
+  const namesakes = () =>
+    keyed(
+      orders
+        .joinMany(orders, nameOf, nameOf, () => ++calls)
+        .aggregate({ pairs: count() })
+        .view({ name: 'total', version: 1, pairsMax: 1000 }),
+    );
+  const named = (rows: number, name?: string): RecordInput[] =>
+    range(rows).map((n) => recordOf(n, name === undefined ? {} : { name }));
+  const HALT = expect.stringContaining(
+    'has halted: joinMany has 6,400 pairs for the value "", from 80 left and 80 right rows',
+  );
+
+  test.each([
+    ['resumed', 'first', RESUMED],
+    ['built', 'second', expect.stringContaining('built')],
+  ])('is %s after a restart, halts again, and goes on when the rows are mended', async (_, code, start) => {
+    const node = await (await (await filled([namesakes()], 100)).stop()).start([namesakes()]);
+    await node.appendBatch(
+      0,
+      encodeBatch(
+        named(200, '')
+          .filter((each) => partitionOfRecord(each) === 0)
+          .slice(0, 80),
+        { createTime: 1 },
+      ),
+    );
+    expect([await node.get(), await node.get({ isStale: true })]).toEqual([HALT, HALT]);
+    await (await node.stop()).start([keyed(namesakes(), code)]);
+    expect([node.said[0].replace('total: ', ''), await node.get(), node.host.derived.building]).toEqual([
+      start,
+      HALT,
+      [],
+    ]);
+    expect(node.host.hosted.declaredProblems).toMatchObject([{ code: 'view-halted', view: 'total' }]);
+    expect(node.host.derived.digests()).toEqual([]);
+    await node.append(named(200));
+    expect([await node.get(), node.host.hosted.declaredProblems]).toEqual([{ pairs: 200 }, []]);
+  });
+
+  test('is built again, and does not take back the pairs that it had made before it halted', async () => {
+    const node = await new Node().start([namesakes()]);
+    const ofFirst = (name?: string): RecordInput[] => named(200, name).filter((each) => partitionOfRecord(each) === 0);
+    await node.append(ofFirst('').slice(0, 31));
+    expect(await node.get()).toEqual({ pairs: 961 });
+    await node.append(ofFirst('').slice(0, 80));
+    expect(await node.get()).toEqual(HALT);
+    calls = 0;
+    const mended = node.log.append(
+      { topic: 'orders', partition: 0 },
+      encodeBatch(ofFirst().slice(0, 80), { createTime: 1 }),
+    );
+    await node.time.until(mended);
+    expect([await node.get(), calls]).toEqual([{ pairs: 80 }, 80]);
+  });
+});
+
 describe('a derived view', () => {
   test('is resumed after a stop without computing its rows again, and follows further changes', async () => {
     const node = await (await (await filled([totalBy()], 3000)).stop()).start([totalBy()]);

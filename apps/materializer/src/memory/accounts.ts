@@ -48,6 +48,8 @@ export interface HaltedView {
   readonly isHalted: boolean;
   /** The entries of its sources on this host; 0 if they say nothing about its size. */
   readonly sourceEntries: number;
+  /** Whether a change of its sources may have removed what made it large, although they have as many entries as before. */
+  readonly mayBeMended?: boolean;
   resume(): void;
 }
 

@@ -187,7 +187,8 @@ export class MemoryBudget {
   /** Returns how far the view would fill the thresholds. It needs what it took at its halt, or less if its sources have lost entries since. */
   private sharesWith(halt: Halt, views: readonly Sized[]): { readonly counted: number; readonly real: number } {
     const { view, isDerived, tally, rows, sourceEntries } = halt;
-    const part = view.sourceEntries < sourceEntries ? view.sourceEntries / sourceEntries : 1;
+    const keptPart = view.sourceEntries < sourceEntries ? view.sourceEntries / sourceEntries : 1;
+    const part = view.mayBeMended === true ? 0 : keptPart;
     const counted = Math.max(
       (part * rows) / OPERATOR_ROWS_MAX,
       isDerived ? (part * tally.heapBytes + derivedHeapOf(views)) / this.bytesAt('derivedHeap') : 0,

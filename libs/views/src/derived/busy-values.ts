@@ -3,7 +3,17 @@ import type { IndexedSide } from './indexed-side.js';
 import type { Work } from './operator.js';
 
 /** A value of a join is busy if it has more pairs than this. */
-export const BUSY_PAIRS = 100_000;
+const BUSY_PAIRS = 100_000;
+/** The default of a view's option `pairsMax`. So many pairs take a core about half a minute. */
+export const PAIRS_MAX = 10_000_000;
+/** A value with so few rows on one side has no limit, since its pairs grow only as the other table does. */
+export const FEW_ROWS_MAX = 10;
+
+/** A value is a *runaway* if it has more than `pairsMax` pairs, and more than `fewRowsMax` rows on both sides. */
+export interface PairLimit {
+  readonly pairsMax: number;
+  readonly fewRowsMax: number;
+}
 
 /** A value, with the number of rows that have it on each side of a join. */
 export interface BusyValue {
@@ -22,6 +32,9 @@ const isBusier = (one: BusyValue, other: BusyValue | null): boolean =>
 export class BusyValues {
   /** The value with the most pairs at the last `count`; null if none is busy. */
   busiest: BusyValue | null = null;
+  /** The same among the runaways. */
+  runaway: BusyValue | null = null;
+  private readonly busyPairs: number;
   private busy = new Map<string, BusyValue>();
   /** The values that must be counted again. Null before the first `count`, which searches the indexes instead. */
   private moved: LargeMap<true> | null = null;
@@ -29,7 +42,14 @@ export class BusyValues {
   constructor(
     private readonly lefts: IndexedSide,
     private readonly rights: IndexedSide,
-  ) {}
+    private readonly limit: PairLimit,
+  ) {
+    this.busyPairs = Math.min(BUSY_PAIRS, limit.pairsMax);
+  }
+
+  get busiestPairs(): number {
+    return this.busiest === null ? 0 : pairsOf(this.busiest);
+  }
 
   /** Notes that a row of either side has changed its value. */
   noteMove(from: string | null, to: string | null): void {
@@ -43,7 +63,7 @@ export class BusyValues {
     let hasNews = false;
     for (const value of this.candidates()) {
       const counted = { value, lefts: this.lefts.countOf(value), rights: this.rights.countOf(value) };
-      const isBusy = pairsOf(counted) > BUSY_PAIRS;
+      const isBusy = pairsOf(counted) > this.busyPairs;
       if (isBusy) this.busy.set(value, counted);
       if (isBusy || this.busy.delete(value)) hasNews = true;
       yield;
@@ -55,12 +75,17 @@ export class BusyValues {
   /** On one of the two sides, a busy value has more rows than the square root of the bound. */
   private *candidates(): Generator<string, void, undefined> {
     if (this.moved !== null) for (const [value] of this.moved) yield value;
-    else for (const side of [this.lefts, this.rights]) yield* side.sampledValues(Math.floor(Math.sqrt(BUSY_PAIRS)));
+    else for (const side of [this.lefts, this.rights]) yield* side.sampledValues(Math.floor(Math.sqrt(this.busyPairs)));
   }
 
   private choose(): void {
-    this.busiest = null;
-    for (const each of this.busy.values()) if (isBusier(each, this.busiest)) this.busiest = each;
+    const { pairsMax, fewRowsMax } = this.limit;
+    this.busiest = this.runaway = null;
+    for (const each of this.busy.values()) {
+      const isRunaway = pairsOf(each) > pairsMax && Math.min(each.lefts, each.rights) > fewRowsMax;
+      if (isBusier(each, this.busiest)) this.busiest = each;
+      if (isRunaway && isBusier(each, this.runaway)) this.runaway = each;
+    }
   }
 
   freeze(state: FrozenState): void {

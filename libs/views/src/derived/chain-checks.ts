@@ -41,7 +41,9 @@ export const checkView = (view: ViewStep): void => {
     throw wrongView(view.options.name, "dates is a list of fields, such as ['createdAt']");
   const { name } = resultDefinitionOf(view);
   if (![undefined, true, false].includes(view.options.partitioned)) throw wrongView(name, 'partitioned is a boolean');
-  const { publishTo } = view.options;
+  const { publishTo, pairsMax = 1 } = view.options;
+  if (typeof pairsMax !== 'number' || !(pairsMax >= 1))
+    throw wrongView(name, `pairsMax is a number from 1, or Infinity, not ${shown(pairsMax)}`);
   if (publishTo !== undefined && !isName(publishTo))
     throw wrongView(name, `publishTo is the name of a topic, not ${JSON.stringify(publishTo)}`);
   const steps = new Set([view.input]);

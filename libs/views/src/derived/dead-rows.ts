@@ -47,8 +47,9 @@ const bytesOf = ({ key, value, error }: DeadRow): number =>
 export class DeadRows {
   bytes = 0;
   /**
-   * Names a row of a view with `onError: 'halt'`, one whose call was stopped, or a source that lacks rows; null if there is none. It changes
-   * only with `publish`, since a function may fail on the half of a transaction, and work on the whole.
+   * Names a row of a view with `onError: 'halt'`, one whose call was stopped, a source that lacks rows, or a join's value with too many
+   * pairs; null if there is none. It changes only with `publish`, since a function may fail on the half of a transaction, and work on
+   * the whole.
    */
   haltReason: string | null = null;
   /** Whether any step has `onError: 'halt'`. */
@@ -81,10 +82,10 @@ export class DeadRows {
     return this.letters.size;
   }
 
-  /** Must be called when the view's rows have all changes, and those divide no transaction. `lack` is a reason to halt that a source has. */
-  publish(lack: string | null = null): void {
+  /** Must be called when the view's rows have all changes, and those divide no transaction. `reason` is one to halt that a source or a join has. */
+  publish(reason: string | null = null): void {
     if (this.unpublished.size > 0) this.unpublished = new LargeMap();
-    this.haltReason = lack ?? this.nextHaltReason;
+    this.haltReason = reason ?? this.nextHaltReason;
   }
 
   /** The reason for which the rows that have failed so far would halt the view, or null. */

@@ -73,6 +73,16 @@ export class IndexedSide extends JoinSide {
     return this.indexedCountOf(value) + (this.gains.get(value) ?? 0);
   }
 
+  /** Returns about how many pairs with the other side end because values lose rows of this one. */
+  *lostPairsWith(other: IndexedSide): Generator<void, number, undefined> {
+    let pairs = 0;
+    for (const [value, gain] of this.gains) {
+      if (gain < 0) pairs -= gain * other.indexedCountOf(value);
+      yield;
+    }
+    return pairs;
+  }
+
   private indexedCountOf(value: string): number {
     const prefix = prefixOf(value);
     return this.index.count(prefix, prefix + TEXT_END);

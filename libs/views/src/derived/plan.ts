@@ -116,7 +116,7 @@ export interface PlannedSource {
 export class DerivedPlan {
   /** The first source decides which nodes host the view. */
   readonly sources: PlannedSource[] = [];
-  /** Differs between plans that may compute different rows, or of which only one inherits a halt from a topic. */
+  /** Differs between plans that may compute different rows, or that halt differently: by a topic's option, or by `pairsMax`. */
   readonly id: string;
   readonly isPartitioned: boolean;
   readonly publishTo: string | null;
@@ -138,7 +138,10 @@ export class DerivedPlan {
     const inherits = this.parts.some(
       ({ step }) => step.options.onError === undefined && views.onErrorOf(step) === 'halt',
     );
-    this.id = [...this.parts.map(({ id }) => id), ...needed, ...(inherits ? ['halt'] : [])].join(' ');
+    const limits = this.parts.flatMap(({ name, step: { options } }) =>
+      options.pairsMax === undefined ? [] : `${name}<=${options.pairsMax}`,
+    );
+    this.id = [...this.parts.map(({ id }) => id), ...needed, ...limits, ...(inherits ? ['halt'] : [])].join(' ');
     definition.result.boundary.sources = this.sourceNames;
   }
 

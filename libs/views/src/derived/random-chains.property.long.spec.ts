@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { SeededRng, asLogTime, asOffset, murmur2, partitionOf, randomBelow } from '#kernel';
+import { SeededRng, asLogTime, asOffset, murmur2, partitionOf, randomBelow, revealed } from '#kernel';
 import { FrozenState, MapView } from '#maps';
 import type { FeedChange } from '#wire';
 import { DeferredStates } from '../projection/deferred-states.js';
@@ -41,6 +41,8 @@ interface Sources {
   readonly now: number;
   /** Whether a join or a union follows, which gets a row of an aggregate even for an empty table. */
   readonly isCombined?: boolean;
+  /** Gets the rows that a value of a join with pairs has on both sides. */
+  readonly noteValue: (lefts: number, rights: number) => void;
 }
 /** A chain, and the same computation written plainly. */
 interface Chain {
@@ -51,6 +53,7 @@ interface Chain {
 }
 
 const FIRST_SEED = Number(process.env['SIM_SEED'] ?? 1);
+const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0);
 const PARTITIONS = 3;
 const KEYS = ['k0', 'k1', 'k2', 'k3', 'k4', 'k/%5', 'é6', 'null'];
 const TEXTS = [...KEYS, ''];
@@ -228,7 +231,32 @@ const combine = (row: Row, partner: Row | null): Row => ({ g: partner?.g ?? row.
 
 const combined = (plain: Chain['plain']) => (sources: Sources) => plain({ ...sources, isCombined: true });
 
-const randomChain = (below: (bound: number) => number, depth: number, names: string[]): Chain => {
+/** A limit that a few rows exceed. One row may still have any number of partners. */
+const SMALL_LIMIT = { pairsMax: 3, fewRowsMax: 1 };
+let halts = 0;
+
+/** Returns the rows that a view must have. If it must halt, it returns the counts of each value that it may name. */
+const modelOf = (chain: Chain, sources: Omit<Sources, 'noteValue'>, isLimited: boolean): Rows | string[] => {
+  const counts: string[] = [];
+  const noteValue = (lefts: number, rights: number): void => {
+    if (isLimited && lefts * rights > SMALL_LIMIT.pairsMax && Math.min(lefts, rights) > SMALL_LIMIT.fewRowsMax)
+      counts.push(`from ${lefts} left and ${rights} right rows`);
+  };
+  const rows = chain.plain({ ...sources, noteValue });
+  return counts.length > 0 ? counts : rows;
+};
+
+/** Returns whether the hosts have halted. They must all do so for one reason, and only if the model does. */
+const expectHaltAs = (model: Rows | string[], hosts: readonly Dataflow[], place: string): boolean => {
+  const reasons = [...new Set(hosts.map(({ deadRows }) => deadRows.haltReason && revealed(deadRows.haltReason)))];
+  const expected = Array.isArray(model) ? expect.stringMatching(model.join('|')) : null;
+  expect([place, reasons]).toEqual([place, [expected]]);
+  halts += Number(expected !== null);
+  return expected !== null;
+};
+
+/** With `hasPairs`, the chain has at least one `joinMany` or `leftJoinMany`. */
+const randomChain = (below: (bound: number) => number, depth: number, names: string[], hasPairs = false): Chain => {
   const hopping = { sizeMs: 20, everyMs: 10, at: timeOf };
   const byG = ({ g }: Row): { g: string } => ({ g });
   if (depth === 0) {
@@ -247,12 +275,13 @@ const randomChain = (below: (bound: number) => number, depth: number, names: str
         plainGroups(sources.events, (row) => windowKeys(row, (start) => start + 30 > sources.now), hasLater),
     };
   }
-  const { rows, plain, keyOf } = randomChain(below, depth - 1, names);
+  const isJoin = hasPairs && (depth === 1 || below(2) === 0);
+  const { rows, plain, keyOf } = randomChain(below, depth - 1, names, hasPairs && (!isJoin || below(2) === 0));
   const each = (change: (key: string, row: Row, sources: Sources) => [string, Row][]) => (sources: Sources) =>
     new Map([...plain(sources)].flatMap(([key, row]) => change(key, row, sources)));
   const shifted = ({ g, n }: Row): Row => ({ g, n: n + 1 });
   const items = (row: Row): Row[] => [row, shifted(row)].slice(0, timeOf(row) % 3);
-  const kind = below(21);
+  const kind = isJoin ? 9 + below(2) : below(21);
   if (kind === 16) return byDays({ rows, plain, keyOf }, `part${names.push('')}`);
   if (kind === 17) return { rows: totalOf(rows), plain: (all) => plainTotal([...plain(all).values()], all) };
   if (kind > 17) {
@@ -332,7 +361,10 @@ const randomChain = (below: (bound: number) => number, depth: number, names: str
       plain: combined((sources) => {
         const others = [...other.plain(sources)].filter(([, row]) => textOf(row) !== null);
         const partnersOf = (row: Row) => others.filter(([, partner]) => textOf(partner) === textOf(row));
-        return each((key, row) => resultsOf(key, row, partnersOf(row)))(sources);
+        const lefts = [...plain(sources)];
+        for (const [, row] of kind < 11 ? lefts : [])
+          sources.noteValue(lefts.filter(([, left]) => textOf(left) === textOf(row)).length, partnersOf(row).length);
+        return new Map(lefts.flatMap(([key, row]) => resultsOf(key, row, partnersOf(row))));
       }),
     };
   }
@@ -348,19 +380,22 @@ const randomChain = (below: (bound: number) => number, depth: number, names: str
   };
 };
 
-const play = (seed: number): number => {
+const play = (seed: number, isLimited = false): number => {
   const rng = new SeededRng(seed);
   const below = (bound: number): number => randomBelow(rng, bound);
-  const chain = randomChain(below, 1 + below(4), []);
+  const chain = randomChain(below, 1 + below(isLimited ? 3 : 4), [], isLimited);
   const partitioned = below(2) === 0;
-  const planned = new PlannedViews([viewDefinitionOf(chain.rows.view({ name: 'v', version: 1, partitioned }))]);
+  const pairsMax = isLimited ? SMALL_LIMIT.pairsMax : Infinity;
+  const planned = new PlannedViews([
+    viewDefinitionOf(chain.rows.view({ name: 'v', version: 1, partitioned, pairsMax })),
+  ]);
   const [plan] = planned.derived.get('v')!;
   const hostsOf = (inPlace: () => boolean, isImpure = false): Dataflow[] =>
     (partitioned ? [[0, 2], [1]] : [[0]]).map((owned) => {
       const sources = plan.sources.map(
         () => ({ partitions: PARTITIONS, isScattered: false, inPlace: inPlace() ? 'all' : 'none' }) as const,
       );
-      return new Dataflow(plan, { partitions: partitioned ? PARTITIONS : 1, owned, sources, isImpure });
+      return new Dataflow(plan, { partitions: partitioned ? PARTITIONS : 1, owned, sources, isImpure }, SMALL_LIMIT);
     });
   /** Each has the whole view. They keep all rows, keep none, and read some sources in place. Some begin when the sources have rows. */
   const clusters = [hostsOf(() => false, true), hostsOf(() => true), hostsOf(() => below(2) === 0)].map((hosts, i) => ({
@@ -438,7 +473,7 @@ const play = (seed: number): number => {
         .map((row) => JSON.stringify(row))
         .sort()
         .join()}`;
-    const expected = textOf(chain.plain({ a, b, events: appended, now }));
+    const model = modelOf(chain, { a, b, events: appended, now }, isLimited);
     const endOf = (view: string) => ({ view, offset: asOffset(round), commitOffset: asOffset(round), logTime });
     const chunksOf = ({ source: { planned: source, selection }, partition, isLoaded }: FedPartition) => {
       const all = [...storeOf(source.view, partition).values()].filter(
@@ -474,7 +509,8 @@ const play = (seed: number): number => {
           for (const [key, row] of page.items) got.set(key, row);
         }
       }
-      expect(textOf(got)).toBe(expected);
+      if (expectHaltAs(model, hosts, `seed ${seed}, round ${round}`)) return;
+      expect(textOf(got)).toBe(textOf(model as Rows));
       compared += got.size;
     };
     const runsOf = ({ inputs }: Dataflow): Work[] =>
@@ -505,21 +541,24 @@ test('random chains equal a plain recomputation, with kept rows or without, thro
 });
 
 /** A host that freezes its view, writes it some rounds later, and resumes it on sources that have replayed their logs. Returns its resumes. */
-const playRestarts = (seed: number): number => {
+const playRestarts = (seed: number, isLimited = false): number => {
   const rng = new SeededRng(seed);
   const below = (bound: number): number => randomBelow(rng, bound);
   const planOf = (chain: Chain) => {
-    const view = chain.rows.view({ name: 'v', version: 1, partitioned: seed % 2 === 0, by: [['n']] });
+    const pairsMax = isLimited ? SMALL_LIMIT.pairsMax : Infinity;
+    const view = chain.rows.view({ name: 'v', version: 1, partitioned: seed % 2 === 0, by: [['n']], pairsMax });
     return new PlannedViews([viewDefinitionOf(view)]).derived.get('v')![0];
   };
-  const chain = randomChain(below, 1 + below(4), []);
+  const chain = randomChain(below, 1 + below(isLimited ? 3 : 4), [], isLimited);
   const plan = planOf(chain);
   // Aggregates of events come by a feed, and are not stored.
   if (plan.sources.some(({ partials }) => partials !== null)) return 0;
   const sources = plan.sources.map(() => ({ partitions: PARTITIONS, isScattered: false, inPlace: 'all' }) as const);
   const partitions = plan.isPartitioned ? PARTITIONS : 1;
   const newHosts = () =>
-    (plan.isPartitioned ? [[0, 2], [1]] : [[0]]).map((owned) => new Dataflow(plan, { partitions, owned, sources }));
+    (plan.isPartitioned ? [[0, 2], [1]] : [[0]]).map(
+      (owned) => new Dataflow(plan, { partitions, owned, sources }, SMALL_LIMIT),
+    );
   const inputsOf = (host: Dataflow) => host.inputs as InPlacePartition[];
   const log: { view: string; key: string; value: string | null; ttlMs: number | null; now: number }[] = [];
   let maps = new Map<string, MapView>();
@@ -599,7 +638,10 @@ const playRestarts = (seed: number): number => {
       );
       return new Map(live.map(({ key, value }) => [key, JSON.parse(value!)]));
     });
-    const expected = [...chain.plain({ a, b, events: [], now })].map(([key, row]) => `${key} ${JSON.stringify(row)}`);
+    const model = modelOf(chain, { a, b, events: [], now }, isLimited);
+    // A halted view is not stored.
+    if (expectHaltAs(model, hosts, `seed ${seed}, round ${round}`)) continue;
+    const expected = [...(model as Rows)].map(([key, row]) => `${key} ${JSON.stringify(row)}`);
     expect([seed, round, got.sort()]).toEqual([seed, round, expected.sort()]);
     if (frozen !== null && below(2) === 0) {
       const files: Buffer[][] = frozen.states.map((state) => Array.from(state.frames(), (frame) => Buffer.from(frame)));
@@ -617,4 +659,15 @@ test('random chains equal a plain recomputation after they were stored, while th
   let resumes = 0;
   for (let seed = FIRST_SEED; seed < FIRST_SEED + 100; seed++) resumes += playRestarts(seed);
   expect(resumes).toBeGreaterThan(100);
+});
+
+test('random chains halt exactly while a value of a join has too many pairs, and then go on with the right rows, also after a resume', () => {
+  let compared = 0;
+  let resumes = 0;
+  halts = 0;
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + (SEEDS || 15); seed++) {
+    compared += play(seed, true);
+    resumes += playRestarts(seed, true);
+  }
+  expect([halts > 50, compared > 300, resumes > 5]).toEqual([true, true, true]);
 });

@@ -197,6 +197,14 @@ export interface DerivedViewOptions<Row = unknown, Lookups extends string = stri
    */
   readonly onError?: 'dead-letter' | 'halt';
   /**
+   * The most pairs that one value may have in a `joinMany` or `leftJoinMany`: its left rows times its right rows. Default: 10 million.
+   * Beyond that, the view halts and names the value, until enough of those rows are corrected or deleted.
+   * - A value with at most 10 rows on one side has no limit, so one row may have any number of partners.
+   * - `Infinity` lifts the limit. A million pairs take a core at least two seconds, in every build of the view.
+   * - The option also holds for the joins of the derived views that this one reads, unless those have their own.
+   */
+  readonly pairsMax?: number;
+  /**
    * Spreads the view over the partitions and hosts of its first source. Such a view cannot feed another one. A join then reads its own left
    * partitions and the whole right table. A grouping divides its memory, but each host still parses every row. A scan reads each partition
    * at its own moment.

@@ -52,6 +52,7 @@ const VIEW_OPTIONS: OptionNames<DerivedViewOptions & Indexed> = {
   indexes: true,
   sorted: true,
   onError: true,
+  pairsMax: true,
   partitioned: true,
   publishTo: true,
 };
@@ -211,7 +212,7 @@ export class Table<Row> extends Rows<Row, string> {
 
   /**
    * Combines each row with every row of `other` that has the same value, as SQL's `JOIN … ON`. Both sides may have any number of rows with
-   * one value. Where the value is the key of `other`, `join` is cheaper.
+   * one value, but the view halts while a value has more than `pairsMax` pairs. Where the value is the key of `other`, `join` is cheaper.
    *
    * The key of a result is that of the row, `/`, and that of its partner, written as by `groupKey`. In a partitioned view, each host reads
    * and indexes both tables whole.

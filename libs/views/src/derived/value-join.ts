@@ -1,7 +1,7 @@
 import { confidential } from '#kernel';
 import { LargeMap, type FrozenState, type Loading } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
-import { BusyValues, pairsOf, type BusyValue } from './busy-values.js';
+import { BusyValues, pairsOf, type BusyValue, type PairLimit } from './busy-values.js';
 import { fingerprintOf } from './fingerprints.js';
 import { IndexedSide, valueOf, type Change } from './indexed-side.js';
 import { bytesOfJoined, measured, timeOfPair, type JoinedRow, type Measured } from './join-side.js';
@@ -14,6 +14,15 @@ import type { ValueJoinStep } from './steps.js';
 /** Stands for null among the values of left rows that the result needs nonetheless. No right row has this value. */
 const NO_VALUE = '';
 
+/** A build is considered only if it saves this share of `pairsMax`, since a view's sources may have many more rows than its join. */
+const REBUILT_PAIRS_SHARE = 0.1;
+
+export interface ValueJoinOptions extends JoinOptions<ValueJoinStep> {
+  readonly limit: PairLimit;
+  /** Whether the view has halted for a runaway value, and its host can build it again. */
+  readonly mayAskForBuild: () => boolean;
+}
+
 /**
  * Joins two tables on equal values, with any number of partners on both sides. The result has two kinds of rows:
  *
@@ -22,9 +31,15 @@ const NO_VALUE = '';
  *
  * The join keeps an index of each side, and nothing for a pair. One change can touch any number of pairs, so all changes wait for the
  * flush, which can pause. The flush passes on each touched row once, and so never makes a pair of a new row and an old one.
+ *
+ * Pairs grow with the square of the rows: 20,000 rows with the empty text on each side make 400 million. So a flush counts first. While a
+ * value is beyond the limit, the join passes on nothing and its changes go on waiting, and the view halts. Rows that are mended by then
+ * never have their pairs made.
  */
 export class ValueJoin extends Operator {
   readonly busy: BusyValues;
+  /** Set if a new build of the view costs less than taking back the pairs of mended rows. The join then passes on nothing more. */
+  wantsBuild = false;
   private readonly lefts: IndexedSide;
   private readonly rights: IndexedSide;
   private readonly sides: readonly IndexedSide[];
@@ -39,7 +54,7 @@ export class ValueJoin extends Operator {
   constructor(
     lefts: Operator,
     rights: Operator,
-    private readonly options: JoinOptions<ValueJoinStep>,
+    private readonly options: ValueJoinOptions,
   ) {
     super([lefts, rights]);
     const { step, failures, merges } = options;
@@ -48,7 +63,7 @@ export class ValueJoin extends Operator {
     this.lefts = new IndexedSide(lefts, failures.left, this.measureLeft, merges);
     this.rights = new IndexedSide(rights, failures.right, this.measureRight, merges);
     this.sides = [this.lefts, this.rights];
-    this.busy = new BusyValues(this.lefts, this.rights);
+    this.busy = new BusyValues(this.lefts, this.rights, options.limit);
     this.givesFormer = this.canGet = options.repeatsCalls;
   }
 
@@ -83,6 +98,14 @@ export class ValueJoin extends Operator {
 
   override defers(): boolean {
     return true;
+  }
+
+  /** Why the last flush has passed on nothing, with the remedy; null if no value is beyond the limit. */
+  get haltReason(): string | null {
+    const { runaway } = this.busy;
+    if (runaway === null) return null;
+    const limit = this.options.limit.pairsMax.toLocaleString('en-US');
+    return `${this.textOf(runaway)}, and the limit is ${limit}. Correct or delete those rows, let the join's functions return null for a value that should match nothing, or raise the view's option pairsMax`;
   }
 
   /** Describes one of the join's values, which is marked as confidential. */
@@ -179,7 +202,7 @@ export class ValueJoin extends Operator {
   override *flush(): Work {
     const { lefts, rights } = this;
     for (const { load } of this.sides) if (!load.isFinished) yield* load.finish();
-    if (this.hasPairs) yield* this.busy.count();
+    if (this.hasPairs && (yield* this.mustWait())) return;
     if (!this.isBuilt) yield* this.build();
     // Each step walks the indexes in the state that has its pairs. Rows that leave a value thus never meet those that get it.
     if (this.hasPairs)
@@ -199,6 +222,18 @@ export class ValueJoin extends Operator {
     for (const side of this.sides) side.endFlush();
     if (this.wasMatched.size > 0) this.wasMatched = new LargeMap();
     this.bytes = 0;
+  }
+
+  private *mustWait(): Generator<void, boolean, undefined> {
+    const { lefts, rights, busy, options } = this;
+    yield* busy.count();
+    if (busy.runaway !== null) return true;
+    if (options.mayAskForBuild()) {
+      const lost = Math.max(yield* lefts.lostPairsWith(rights), yield* rights.lostPairsWith(lefts));
+      const rows = lefts.index.size + rights.index.size;
+      this.wantsBuild ||= lost > Math.max(rows, options.limit.pairsMax * REBUILT_PAIRS_SHARE);
+    }
+    return this.wantsBuild;
   }
 
   private *build(): Work {
