@@ -171,6 +171,22 @@ describe("the views of a user's repository", () => {
     ]);
   });
 
+  test('may be in UTF-16, as may their imports and their config', async () => {
+    repository = new Repository();
+    const texts = {
+      'shop/views.ts': `import { unit } from '@unit';\r\nimport rates from './rates.json';\r\n${declaring('paid', '[unit, rates]')}`,
+      'shop/unit.ts': "export const unit = '€';",
+      'shop/rates.json': '{ "é": 1 }',
+      'tsconfig.json': '{ "compilerOptions": { "paths": { "@unit": ["./shop/unit.ts"] } } }',
+    };
+    repository.write(texts);
+    for (const [name, text] of Object.entries(texts)) {
+      const bytes = Buffer.from(`\ufeff${text}`, 'utf16le');
+      writeFileSync(repository.path(name), name === 'shop/unit.ts' ? bytes.swap16() : bytes);
+    }
+    expect([seenBy(await open('.')), warnings]).toEqual([['€', { é: 1 }], []]);
+  });
+
   test('load with a warning if their config extends one that was not deployed', async () => {
     repository = new Repository({ 'views.ts': declaring('paid'), 'tsconfig.json': { extends: '@tsconfig/node20' } });
     await open('views.ts');

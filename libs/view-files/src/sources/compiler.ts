@@ -31,7 +31,7 @@ export class Compiler {
   /** `hasCode` says whether a specifier leads to more than types. @throws TidelineError `bad-option` with the file and the line */
   compile({ path, project, isEsm }: Importer, source: string, hasCode: (specifier: string) => boolean): Compilation {
     if (path.endsWith('.json')) {
-      const code = `module.exports = JSON.parse(${JSON.stringify(source.replace(/^\uFEFF/, ''))});`;
+      const code = `module.exports = JSON.parse(${JSON.stringify(source)});`;
       return { code, map: null, isEsm, meaning: source, specifiers: [] };
     }
     const { ts } = this;

@@ -3,6 +3,7 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, resolve } from 'node:path';
 import type typescript from 'typescript';
+import { textOfFile } from '#kernel';
 import { statementsIn, type Statement } from '../code-keys/statements.js';
 import { VIEWS_SPECIFIER, defect, isInstalled, isModuleFile, type ImportTarget, type ViewCode } from '../view-code.js';
 import { Compiler, type Compilation } from './compiler.js';
@@ -131,7 +132,7 @@ export class ViewSources implements ViewCode {
   }
 
   private textOf(path: string): string {
-    return (this.byPath.get(path)!.text ??= reading(path, () => readFileSync(path, 'utf8')));
+    return (this.byPath.get(path)!.text ??= reading(path, () => textOfFile(readFileSync(path))));
   }
 
   /** Subfolders also have scripts and unrelated code, which must not run. A declaration is exported, and comes from `tideline/views`. */
