@@ -1,6 +1,9 @@
 const ofBase64 = (base64: string): Uint8Array =>
   Uint8Array.from(atob(base64.replaceAll('-', '+').replaceAll('_', '/')), (char) => char.charCodeAt(0));
 
+/** Whether a text is Base64 or base64url, with or without padding. */
+export const isBase64 = (text: string): boolean => /^([\w+/-]{4})*([\w+/-]{2}(==)?|[\w+/-]{3}=?)?$/.test(text);
+
 export const toBase64 = (bytes: Uint8Array): string => {
   let text = '';
   for (const byte of bytes) text += String.fromCharCode(byte);

@@ -1,6 +1,8 @@
 import { effect, signal } from '@preact/signals';
 import { render, type JSX } from 'preact';
+import { useEffect, useErrorBoundary } from 'preact/hooks';
 import { getJson, loginNeeded, unreachableSince, user } from './api';
+import { isBase64 } from './bytes';
 import { checks, cluster, startPolling, topics } from './cluster-state';
 import { countOf } from './counts';
 import { inUtc, timeText } from './display';
@@ -22,7 +24,7 @@ import { ViewPage } from './pages/view-page';
 import { Views } from './pages/views';
 import { PAGES, Palette } from './palette';
 import { Dialog, State } from './parts/basics';
-import { link, route } from './route';
+import { link, linkWith, route } from './route';
 import { THEMES, theme } from './theme';
 import './style/page.css';
 import './style/tables.css';
@@ -32,8 +34,20 @@ import './style/entries.css';
 
 const shown = signal<'palette' | 'keys' | null>(null);
 
+const NoPage = ({ why, to, toName }: { why: string; to: string; toName: string }): JSX.Element => (
+  <>
+    <h1>Not there</h1>
+    <p>
+      {why} <a href={to}>{toName}</a>
+    </p>
+  </>
+);
+
 const Page = (): JSX.Element => {
-  const [page, name, tab] = route.value.path;
+  const { path, query } = route.value;
+  const [page, name, tab] = path;
+  if (!isBase64(query.get('key') ?? ''))
+    return <NoPage why="The key in this address is not Base64." to={linkWith({ key: null })} toName="Leave it out" />;
   switch (page) {
     case undefined:
       return <Overview />;
@@ -56,15 +70,16 @@ const Page = (): JSX.Element => {
     case 'users':
       return <Users />;
     default:
-      return (
-        <>
-          <h1>Not there</h1>
-          <p>
-            No page has this address. <a href={link([])}>Overview</a>
-          </p>
-        </>
-      );
+      return <NoPage why="No page has this address." to={link([])} toName="Overview" />;
   }
+};
+
+/** After an error that nothing catches, Preact draws no other page. An address that was edited by hand can cause one. */
+const GuardedPage = (): JSX.Element => {
+  const [error, forgetError] = useErrorBoundary((caught) => reportError(caught));
+  useEffect(forgetError, [route.value]);
+  if (error === undefined) return <Page />;
+  return <NoPage why={`This address cannot be shown (${String(error)}).`} to={link([])} toName="Overview" />;
 };
 
 const Health = (): JSX.Element => {
@@ -159,7 +174,7 @@ const App = (): JSX.Element => (
       ))}
     </nav>
     <main id="main" tabIndex={-1} class={unreachableSince.value === null ? '' : 'stale'}>
-      <Page />
+      <GuardedPage />
     </main>
     {shown.value === 'palette' && <Palette onClose={() => (shown.value = null)} />}
     {shown.value === 'keys' && (

@@ -8,9 +8,18 @@ export interface Route {
 
 type Query = Readonly<Record<string, string | number | null | undefined>>;
 
+/** A typed address may have a `%` that begins no escape. */
+const decoded = (part: string): string => {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
+};
+
 const parse = (): Route => {
   const [path, query = ''] = location.hash.replace(/^#\/?/, '').split('?');
-  return { path: path.split('/').filter(Boolean).map(decodeURIComponent), query: new URLSearchParams(query) };
+  return { path: path.split('/').filter(Boolean).map(decoded), query: new URLSearchParams(query) };
 };
 
 export const route = signal<Route>(parse());

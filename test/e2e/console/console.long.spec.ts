@@ -304,6 +304,19 @@ withBrowser('the console', () => {
     await expectSoon(() => page.getByRole('cell', { name: '"item":"tea"' }).allInnerTexts(), [words[2]]);
   });
 
+  test.each([
+    ['#/views/orders?key=order-7!', 'The key in this address is not Base64'],
+    ['#/archive?key=a', 'The key in this address is not Base64'],
+    ['#/100%', 'No page has this address'],
+    ['#/views/orders?at=noon', 'This address cannot be shown'],
+  ])('says what is wrong with the address %s, and then shows other pages', async (address, text) => {
+    const page = await open(address);
+    await page.getByText(text).waitFor();
+    await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Topics' }).click();
+    await page.getByRole('heading', { name: 'Topics' }).waitFor();
+    expect(console.complaints().filter((complaint) => complaint !== 'error: Invalid time value')).toEqual([]);
+  });
+
   test('reports a write of unknown outcome, and retries it without a duplicate', async () => {
     const page = await open('#/topics/default');
     await page.getByRole('button', { name: 'Append', exact: true }).click();
