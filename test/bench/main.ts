@@ -52,9 +52,10 @@ const main = async (): Promise<number> => {
       json: { type: 'boolean', default: false },
       first: { type: 'boolean', default: false },
       profile: { type: 'string' },
+      help: { type: 'boolean', default: false },
     },
   });
-  if (positionals.length === 0) {
+  if (values.help || positionals.length === 0) {
     list();
     return 0;
   }

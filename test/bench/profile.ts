@@ -1,11 +1,7 @@
-/**
- * Where the CPU time of profiles went, by function.
- *
- *   node dist/test/bench/profile.js [--top 25] FILE.cpuprofile …
- */
+/** Where the CPU time of profiles went, by function. */
 import { readFileSync } from 'node:fs';
-import { parseArgs } from 'node:util';
 import type { Profiler } from 'node:inspector';
+import { optionsOrExit } from '../support/program-options.js';
 
 interface Cost {
   selfMs: number;
@@ -51,7 +47,7 @@ const costsOf = (profile: Profiler.Profile): Map<string, Cost> => {
 };
 
 const main = (): void => {
-  const { values, positionals } = parseArgs({
+  const { values, positionals } = optionsOrExit('node dist/test/bench/profile.js [--top 25] FILE.cpuprofile …', {
     allowPositionals: true,
     options: { top: { type: 'string', default: '25' } },
   });

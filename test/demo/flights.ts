@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
 import { TidelineClient } from '#client';
 import { ClusterLauncher, type LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
 import { startProgress } from '../../apps/cli/src/progress.js';
 import { untilTrue } from '../support/until-true.js';
 import { freeBasePort } from '../support/free-ports.js';
+import { optionsOrExit } from '../support/program-options.js';
 import { copyViewsFile } from '../support/views-file.js';
 import { Differences, say } from './differences.js';
 import { FLIGHTS, keyOf, readFlights, valueOf, type Flight } from './flight-data.js';
@@ -240,7 +240,7 @@ const interruption = (): AbortSignal => {
 
 /** Returns the exit code. */
 export const runFlights = async (args: readonly string[]): Promise<number> => {
-  const { values } = parseArgs({
+  const { values } = optionsOrExit('npm run demo -- [--quick | --limit N] [--keep] [--base-port P]', {
     args: [...args],
     options: {
       quick: { type: 'boolean', default: false },

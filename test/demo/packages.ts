@@ -2,11 +2,11 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, openSync, closeSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
 import { fileURLToPath } from 'node:url';
 import { TidelineClient } from '#client';
 import { startProgress } from '../../apps/cli/src/progress.js';
 import { freeBasePort } from '../support/free-ports.js';
+import { optionsOrExit } from '../support/program-options.js';
 import { TOPIC, VIEW, maintainerName } from './debian-view.js';
 import { keyOfPackage, readPackageFile, readPackageIndex, type Package, type PackageIndex } from './package-index.js';
 import { untilTrue } from '../support/until-true.js';
@@ -290,7 +290,7 @@ export const tryPackages = async (
 
 /** Returns the exit code. */
 export const runPackages = async (args: readonly string[]): Promise<number> => {
-  const { values } = parseArgs({
+  const { values } = optionsOrExit('npm run demo -- packages [--file FILE] [--limit N] [--keep]', {
     args: [...args],
     options: { file: { type: 'string' }, limit: { type: 'string' }, keep: { type: 'boolean', default: false } },
   });

@@ -1,26 +1,7 @@
-/**
- * The simulator: whole clusters, clients and faults in one process and in virtual time. See docs/correctness.md.
- *
- *     npm run sim -- --seeds 300 [--from 1] [--minutes 10]    many seeds
- *     npm run sim -- --seed 42                                 one, exactly as it was
- *     npm run sim -- --seeds 200 --mutant ack-before-sync      with a defect: it must be found
- *     npm run sim -- --scenario part-kill [--seeds 10]         a scenario, or all
- *     npm run sim -- --seeds 300 --nodes 3                     clusters of that size only
- *     npm run sim -- --seeds 300 --snapshots                   always with snapshots, their faults and losses of the archive
- *     npm run sim -- --nodes --seeds 50 [--only split]         whole nodes, with the life test's application and chores
- *     npm run sim -- --nodes --seed 42 --verbose               one of those, with the logs of all processes
- *     npm run sim -- --intake --seeds 50 [--only failover]     whole nodes that follow a database in memory
- *     npm run sim -- --outlet --seeds 50 [--only split]        whole nodes that fill a table in memory
- *     npm run sim -- --follow --seeds 50                       whole nodes that follow a Kafka in memory
- *     npm run sim -- --publish --seeds 50                      whole nodes that publish a topic to a Kafka in memory
- *     npm run sim -- --time --seeds 50                         whole nodes whose streams have delayed producers
- *     npm run sim -- --restarts --seeds 50 [--only kill]       whole nodes that resume their views from cache files
- *     npm run sim -- --verify --seeds 50 [--only snapshot]     a whole node whose files are harmed, and what verify says of them
- */
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { optionsOrExit } from '../support/program-options.js';
 import { differenceOfTraces } from './checkers/same-trace.js';
 import { MUTANTS, copyWithMutant, type MutantName, type Replacement } from './mutants.js';
 import { FOLLOW_MUTANTS } from './nodes/follow/mutants.js';
@@ -34,6 +15,26 @@ import type { RunResult } from './run.js';
 import { NODES_MAX } from './swarm.js';
 import { Violation } from './violation.js';
 
+const USAGE = `The simulator runs whole clusters, clients and faults in one process and in virtual time. See docs/correctness.md.
+
+npm run sim -- --seeds 300 [--from 1] [--minutes 10]    many seeds
+npm run sim -- --seed 42                                 one, exactly as it was
+npm run sim -- --seeds 200 --mutant ack-before-sync      with a defect: it must be found
+npm run sim -- --scenario part-kill [--seeds 10]         a scenario, or all
+npm run sim -- --seeds 300 --nodes 3                     clusters of that size only
+npm run sim -- --seeds 300 --snapshots                   always with snapshots, their faults and losses of the archive
+npm run sim -- --nodes --seeds 50 [--only split]         whole nodes, with the life test's application and chores
+npm run sim -- --nodes --seed 42 --verbose               one of those, with the logs of all processes
+npm run sim -- --intake --seeds 50 [--only failover]     whole nodes that follow a database in memory
+npm run sim -- --outlet --seeds 50 [--only split]        whole nodes that fill a table in memory
+npm run sim -- --follow --seeds 50                       whole nodes that follow a Kafka in memory
+npm run sim -- --publish --seeds 50                      whole nodes that publish a topic to a Kafka in memory
+npm run sim -- --time --seeds 50                         whole nodes whose streams have delayed producers
+npm run sim -- --restarts --seeds 50 [--only kill]       whole nodes that resume their views from cache files
+npm run sim -- --verify --seeds 50 [--only snapshot]     a whole node whose files are harmed, and what verify says of them
+
+--keep-going continues after a failure, which the exit code still reports. --quiet prints no progress.`;
+
 /** Seeds that are multiples of this number are run twice, and must give the same trace (invariant 28). */
 const TWICE_EVERY = 50;
 
@@ -42,7 +43,7 @@ const args = process.argv
   .slice(2)
   .map((word, i, all) => (word === '--nodes' && (all[i + 1] ?? '-').startsWith('-') ? '--whole-nodes' : word));
 
-const { values: options } = parseArgs({
+const { values: options } = optionsOrExit(USAGE, {
   args,
   options: {
     seed: { type: 'string' },
@@ -64,7 +65,6 @@ const { values: options } = parseArgs({
     only: { type: 'string' },
     verbose: { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
-    /** Continues after a failure. The exit code still reports it. */
     'keep-going': { type: 'boolean', default: false },
   },
 });

@@ -74,3 +74,11 @@ describe('the simulator', () => {
     },
   );
 });
+
+test('the simulator prints its usage for --help, and for an unknown option', async () => {
+  expect(await simulate('--help')).toEqual({ code: 0, output: expect.stringContaining('npm run sim -- --seed 42') });
+  await expect(simulate('--sedes')).rejects.toMatchObject({
+    code: 2,
+    message: expect.stringMatching(/Unknown option '--sedes'\n\nThe simulator runs/),
+  });
+});
