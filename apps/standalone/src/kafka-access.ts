@@ -5,7 +5,8 @@ import type { Platform, TidelineOptions } from '#platform';
 
 export interface KafkaAccess {
   readonly access: BrokerAccess;
-  readonly registry: ClientProperties['registry'];
+  readonly registry: ReturnType<ClientProperties['registry']>;
+  readonly warnings: readonly string[];
   readonly compressionWarning: string | null;
 }
 
@@ -18,16 +19,19 @@ export const kafkaAccessOf = (options: TidelineOptions): KafkaAccess => {
   return accesses.get(options)!;
 };
 
-/** Warns if the node writes to Kafka without the compression that it was asked for. Call it once the node's logger is set. */
-export const warnOfCompression = (options: TidelineOptions): void => {
-  const warning = accesses.get(options)?.compressionWarning;
-  if (warning && (options.kafkaWrite || options.kafkaPublish.length > 0)) new Logger('Kafka').warn(warning);
+/** Warns of the settings that turn off a check of TLS, or that the node does not use. Call it once the node's logger is set. */
+export const warnOfKafkaSettings = (options: TidelineOptions): void => {
+  const { warnings = [], compressionWarning } = accesses.get(options) ?? {};
+  const logger = new Logger('Kafka');
+  for (const warning of warnings) logger.warn(warning);
+  if (compressionWarning && (options.kafkaWrite || options.kafkaPublish.length > 0)) logger.warn(compressionWarning);
 };
 
-/** Ends the node's source of tokens, if it has one. */
+/** Ends the node's sources of tokens. */
 export const closeKafkaAccess = (options: TidelineOptions): void => {
-  const sasl = accesses.get(options)?.access.sasl;
-  if (sasl?.mechanism === 'OAUTHBEARER') sasl.tokens.close();
+  const { access, registry } = accesses.get(options) ?? {};
+  if (access?.sasl?.mechanism === 'OAUTHBEARER') access.sasl.tokens.close();
+  registry?.bearer?.tokens.close();
 };
 
 /** Returns the function that opens the source of `--kafka-follow`. @throws TidelineError `bad-option` */
@@ -40,9 +44,12 @@ export const kafkaSourceOf = ({ options, machine: { clock, scheduler } }: Platfo
 
 const readAccess = ({ kafka, kafkaConfig, kafkaToken }: TidelineOptions): KafkaAccess => {
   const properties = kafkaConfig === null ? null : new ClientProperties(kafkaConfig);
+  const access = properties?.access(kafka, kafkaToken) ?? { seeds: kafka, tls: null, sasl: null };
+  const registry = properties?.registry(access.sasl) ?? null;
   return {
-    access: properties?.access(kafka, kafkaToken) ?? { seeds: kafka, tls: null, sasl: null },
-    registry: properties?.registry ?? null,
+    access,
+    registry,
+    warnings: properties?.warnings ?? [],
     compressionWarning: properties?.compressionWarning ?? null,
   };
 };

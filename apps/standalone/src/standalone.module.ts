@@ -8,7 +8,7 @@ import type { TopicSinks } from '#kafka-log';
 import type { Transport } from '#net';
 import type { ViewFiles } from '#view-files';
 import { DeclaredTopics } from '#views';
-import { closeKafkaAccess, kafkaSourceOf, warnOfCompression } from './kafka-access.js';
+import { closeKafkaAccess, kafkaSourceOf, warnOfKafkaSettings } from './kafka-access.js';
 import { KafkaOutletsModule } from './kafka-outlets.module.js';
 import { DECLARED_KAFKA_VIEWS, KafkaTopicsModule, PORTS_WITH_KAFKA } from './kafka-topics.module.js';
 
@@ -65,7 +65,7 @@ export class StandaloneModule {
     const imports = [raftLog, log, materializer, gateway];
     if (platform.options.kafkaPublish.length > 0)
       imports.push(KafkaOutletsModule.forRoot(platform, [raftLog, gateway], parts.kafkaSinks));
-    const warning = { provide: warnOfCompression, useFactory: () => warnOfCompression(platform.options) };
+    const warning = { provide: warnOfKafkaSettings, useFactory: () => warnOfKafkaSettings(platform.options) };
     const providers = hasKafka ? [warning, DECLARED_KAFKA_VIEWS] : [warning];
     return { module: StandaloneModule, imports, providers, exports: [materializer] };
   }

@@ -137,6 +137,8 @@ describe('client credentials', () => {
       `${O}header.urlencode=true`,
     ]).tokens.current();
     expect(server.requests).toEqual([{ login: 'tide:hunter2%2B%2F', form: 'grant_type=client_credentials' }]);
+    await accountOf([JAAS, `https.ca.location=${folder}/authority.pem`]).tokens.current();
+    expect(server.issued).toHaveLength(2);
   });
 
   test.each([

@@ -58,10 +58,13 @@ test('a PEM truststore is read, and for other formats the error says how to conv
 
 test.each([
   [['security.protocol=SSL'], /bootstrap\.servers in .* is missing/],
-  [['bootstrap.servers=nowhere'], /no HOST:PORT/],
+  [['bootstrap.servers=a:port'], /no HOST:PORT/],
   [['bootstrap.servers=a:1', 'security.protocol=TLS'], /security\.protocol .* is TLS/],
   [['bootstrap.servers=a:1', 'security.protocol=SASL_SSL'], /sasl\.mechanism .* is GSSAPI; known are PLAIN/],
-  [['bootstrap.servers=a:1', 'security.protocol=SASL_SSL', 'sasl.mechanism=PLAIN'], /has no username/],
+  [
+    ['bootstrap.servers=a:1', 'security.protocol=SASL_SSL', 'sasl.mechanism=PLAIN'],
+    /sasl\.username .* is missing, and sasl\.jaas\.config has no username/,
+  ],
 ])('an invalid property is refused by name: %j', (lines, message) => {
   expect(() => accessOf(...lines)).toThrow(message);
 });
@@ -99,7 +102,7 @@ test('the log connects over TLS, and refuses a certificate signed by an untruste
 
 test('a password in the URL of the schema registry is a login, and stays out of messages', () => {
   const registryOf = (url: string) =>
-    new ClientProperties(write('client.properties', `schema.registry.url=${url}`)).registry;
+    new ClientProperties(write('client.properties', `schema.registry.url=${url}`)).registry();
   expect(registryOf('https://ada:hunter%402@registry/v1')).toEqual({
     urls: ['https://registry/v1'],
     tls: {},
@@ -129,7 +132,7 @@ test('a certificate on continued lines gets its line ends back, for brokers and 
   const setting = `ssl.truststore.certificates=${pem.trim().replaceAll('\n', ' \\\n')}`;
   expect(accessOf('bootstrap.servers=a:1', 'security.protocol=SSL', setting).tls).toEqual({ ca: pem });
   const file = write('client.properties', `schema.registry.url=https://a, https://b\nschema.registry.${setting}`);
-  expect(new ClientProperties(file).registry).toEqual({
+  expect(new ClientProperties(file).registry()).toEqual({
     urls: ['https://a/', 'https://b/'],
     login: null,
     tls: { ca: pem },
@@ -138,8 +141,9 @@ test('a certificate on continued lines gets its line ends back, for brokers and 
 
 test('lost schemas are ids, GUIDs or subjects, and anything else is refused', () => {
   const lostOf = (text: string) =>
-    new ClientProperties(write('client.properties', `schema.registry.url=https://a\ntideline.lost.schemas=${text}`))
-      .registry!.lost;
+    new ClientProperties(
+      write('client.properties', `schema.registry.url=https://a\ntideline.lost.schemas=${text}`),
+    ).registry()!.lost;
   const names = ['17', '00000000-0000-0000-0000-000000000007', 'shop.orders-key'];
   expect(lostOf(names.join(', '))).toEqual(names);
   expect(() => lostOf('17 18')).toThrow('has "17 18", but takes ids');

@@ -1,61 +1,56 @@
-import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
 import { unescape } from 'node:querystring';
 import { WRITTEN_CODECS, type CodecName } from '#kafka';
-import { TidelineError, systemClock, systemScheduler, textOfFile } from '#kernel';
-import { BearerTokens } from './bearer-tokens.js';
+import { systemClock, systemScheduler } from '#kernel';
+import { BearerTokens, type TokenSource } from './bearer-tokens.js';
 import type { BrokerAccess, BrokerAddress } from './broker-access.js';
-import { LOST_SCHEMAS, type RegistryAccess } from './schemas/schema-registry.js';
+import { JAAS, PropertiesFile } from './properties-file.js';
+import { LOST_SCHEMAS, type RegistryAccess, type RegistryBearer } from './schemas/schema-registry.js';
 import { SASL_MECHANISMS, type SaslAccount } from './sasl-client.js';
+import { TlsProperties } from './tls-properties.js';
 import { TokenEndpoint } from './token-endpoint.js';
 import { TokenModule } from './token-module.js';
 
-/** The options of the JAAS login module are kept among the properties, with this before their names. */
-const JAAS = 'sasl.jaas.config: ';
 const OAUTH = 'sasl.oauthbearer.';
+const REGISTRY = 'schema.registry.';
+/** The port of a broker whose address has none, as in librdkafka. */
+const DEFAULT_PORT = '9092';
 
 /**
- * The properties file of Java's clients, of which these settings are read:
+ * The properties file of a client of Java or of librdkafka. These settings are read, and those of tls-properties.ts:
  *
- *     bootstrap.servers · security.protocol · sasl.mechanism · sasl.jaas.config with username and password
- *     ssl.truststore.location or .certificates · ssl.keystore.location, or .certificate.chain and .key · ssl.key.password, all in PEM
- *     ssl.endpoint.identification.algorithm · schema.registry.url · basic.auth.user.info · schema.registry.ssl.*, as ssl.*
+ *     bootstrap.servers · security.protocol · sasl.mechanism · sasl.jaas.config with username and password · compression.type
  *     sasl.oauthbearer.token.endpoint.url, .client.credentials.client.id and .secret, .scope, .header.urlencode
  *     sasl.jaas.config with clientId, clientSecret, scope, extension_NAME, and ssl.* for the token server
- *     librdkafka's sasl.mechanisms · sasl.oauthbearer.client.id, .client.secret and .extensions
+ *     librdkafka's metadata.broker.list · sasl.mechanisms · sasl.username and .password · compression.codec
+ *     librdkafka's sasl.oauthbearer.client.id, .client.secret and .extensions · https.ca.location or .pem for the token server
+ *     schema.registry.url · schema.registry.ssl.*, as ssl.* · basic.auth.* and bearer.auth.*, also after schema.registry.
  *     Tideline's own tideline.lost.schemas
- *     compression.type, or librdkafka's compression.codec
  *
  * Other settings, such as those of consumers, are ignored, as Java's clients do.
  */
 export class ClientProperties {
-  private readonly values: ReadonlyMap<string, string>;
+  private readonly file: PropertiesFile;
 
   /** @throws TidelineError `bad-option` */
-  constructor(private readonly file: string) {
-    try {
-      const values = parseProperties(textOfFile(readFileSync(file)));
-      const options = [...jaasOptionsOf(values.get('sasl.jaas.config') ?? '')];
-      this.values = new Map([...values, ...options.map(([name, value]) => [JAAS + name, value] as const)]);
-    } catch (cause) {
-      throw new TidelineError('bad-option', `kafka-config cannot be read: ${(cause as Error).message}`, { cause });
-    }
+  constructor(path: string) {
+    this.file = new PropertiesFile(path);
   }
 
-  /** The value; empty if there is none. */
-  get(name: string): string {
-    return this.values.get(name)?.trim() ?? '';
+  /** What `access` and `registry` have found: settings that turn off a check of TLS, or that are not used. */
+  get warnings(): string[] {
+    return [...this.file.warnings];
   }
 
   /** If `seeds` is empty, the file's `bootstrap.servers` are used. `tokenFile` is the module of `--kafka-token`. @throws TidelineError `bad-option` */
   access(seeds: readonly BrokerAddress[], tokenFile: string | null = null): BrokerAccess {
-    const protocol = this.get('security.protocol').toUpperCase() || 'PLAINTEXT';
-    if (!/^(SASL_)?(PLAINTEXT|SSL)$/.test(protocol)) throw this.reject('security.protocol', `is ${protocol}`);
+    const protocol = this.file.get('security.protocol').toUpperCase() || 'PLAINTEXT';
+    if (!/^(SASL_)?(PLAINTEXT|SSL)$/.test(protocol)) throw this.file.reject('security.protocol', `is ${protocol}`);
     if (tokenFile !== null && !protocol.startsWith('SASL'))
-      throw this.reject('security.protocol', `is ${protocol}, but kafka-token needs SASL_SSL or SASL_PLAINTEXT`);
+      throw this.file.reject('security.protocol', `is ${protocol}, but kafka-token needs SASL_SSL or SASL_PLAINTEXT`);
     return {
       seeds: seeds.length > 0 ? seeds : this.seeds(),
-      tls: protocol.endsWith('SSL') ? this.tls('') : null,
+      tls: protocol.endsWith('SSL') ? new TlsProperties(this.file, '').options() : null,
       sasl: protocol.startsWith('SASL') ? this.account(tokenFile) : null,
       codec: this.codec,
     };
@@ -66,184 +61,169 @@ export class ClientProperties {
     const { compression, codec, file } = this;
     if (compression === '' || codec !== undefined) return null;
     const why = compression === 'zstd' ? 'needs Node 22.15 or later' : 'is not a codec';
-    return `compression.type in ${file} is ${compression}, which ${why}, so records go to Kafka uncompressed. Choose one of ${WRITTEN_CODECS.join(', ')}`;
+    return `compression.type in ${file.path} is ${compression}, which ${why}, so records go to Kafka uncompressed. Choose one of ${WRITTEN_CODECS.join(', ')}`;
   }
 
   private get compression(): string {
-    return (this.get('compression.type') || this.get('compression.codec')).toLowerCase();
+    return this.file.get('compression.type', 'compression.codec').toLowerCase();
   }
 
   private get codec(): CodecName | undefined {
     return WRITTEN_CODECS.find((name) => name === this.compression);
   }
 
-  /** Null: there is no schema registry. */
-  get registry(): RegistryAccess | null {
-    const texts = this.get('schema.registry.url')
+  /** Returns null if there is no schema registry. `sasl` is the brokers' account, which it may share. @throws TidelineError `bad-option` */
+  registry(sasl: SaslAccount | null = null): RegistryAccess | null {
+    const texts = this.file
+      .get('schema.registry.url')
       .split(/\s*,\s*/)
       .filter(Boolean);
     if (texts.length === 0) return null;
-    if (!texts.every((text) => URL.canParse(text))) throw this.reject('schema.registry.url', 'is no URL');
+    if (!texts.every((text) => URL.canParse(text))) throw this.file.reject('schema.registry.url', 'is no URL');
     const urls = texts.map((text) => new URL(text));
     const { username, password } = urls[0];
     const loginOfUrl = username === '' && password === '' ? null : unescape(`${username}:${password}`);
-    const login = this.get('basic.auth.user.info') || this.get('schema.registry.basic.auth.user.info') || loginOfUrl;
+    const isInherited = this.ofRegistry('basic.auth.credentials.source').toUpperCase() === 'SASL_INHERIT';
+    const inherited = isInherited && sasl !== null && 'password' in sasl ? `${sasl.username}:${sasl.password}` : null;
+    const login = this.ofRegistry('basic.auth.user.info') || (loginOfUrl ?? inherited);
+    const bearer = login === null ? this.file.readOrWarn('bearer.auth.*', () => this.registryBearer(sasl)) : null;
     const lost = this.lostSchemas();
     return {
       urls: urls.map(({ origin, pathname }) => origin + pathname),
       login,
-      tls: this.tls('schema.registry.'),
+      tls: new TlsProperties(this.file, REGISTRY).options(),
+      ...(bearer && { bearer }),
       ...(lost.length > 0 && { lost }),
     };
   }
 
+  private ofRegistry(name: string): string {
+    return this.file.get(name, REGISTRY + name);
+  }
+
+  private registryBearer(sasl: SaslAccount | null): RegistryBearer | null {
+    const get = (name: string): string => this.ofRegistry(`bearer.auth.${name}`);
+    const required = (name: string): string => {
+      if (get(name) === '') throw this.file.reject(`bearer.auth.${name}`, 'is missing');
+      return get(name);
+    };
+    const bearerOf = (tokens: BearerTokens, poolOfBrokers = ''): RegistryBearer => ({
+      tokens,
+      cluster: get('logical.cluster'),
+      identityPool: get('identity.pool.id') || poolOfBrokers,
+    });
+    const source = get('credentials.source').toUpperCase();
+    const refusal = (why: string): Error => this.file.reject('bearer.auth.credentials.source', `is ${source}${why}`);
+    switch (source) {
+      case '':
+        return null;
+      case 'STATIC_TOKEN': {
+        const token = required('token');
+        const issue: TokenSource['issue'] = () => Promise.resolve({ token });
+        return bearerOf(tokensOf({ name: 'bearer.auth.token', issue, reset: () => undefined }));
+      }
+      case 'OAUTHBEARER': {
+        const url = this.tokenUrl('bearer.auth.issuer.endpoint.url', get('issuer.endpoint.url'));
+        const login = `${required('client.id')}:${required('client.secret')}`;
+        return bearerOf(tokensOf(new TokenEndpoint({ url, login, scope: get('scope'), tls: this.tokenServerTls() })));
+      }
+      case 'SASL_OAUTHBEARER_INHERIT': {
+        if (sasl?.mechanism !== 'OAUTHBEARER') throw refusal(", but the brokers' mechanism is not OAUTHBEARER");
+        const pool = sasl.extensions.find((extension) => extension.startsWith('identityPoolId='));
+        return bearerOf(sasl.tokens, pool?.split('=')[1]);
+      }
+      default:
+        throw refusal('; known are STATIC_TOKEN, OAUTHBEARER and SASL_OAUTHBEARER_INHERIT');
+    }
+  }
+
   private lostSchemas(): string[] {
-    const names = this.get(LOST_SCHEMAS)
+    const names = this.file
+      .get(LOST_SCHEMAS)
       .split(/\s*,\s*/)
       .filter(Boolean);
     const wrong = names.find((name) => !/^([1-9]\d*|[\da-f-]{36}|[\w.-]+-(key|value))$/.test(name));
     if (wrong === undefined) return names;
-    throw this.reject(
+    throw this.file.reject(
       LOST_SCHEMAS,
       `has "${wrong}", but takes ids, GUIDs, TOPIC-key and TOPIC-value, with commas between them`,
     );
   }
 
   private seeds(): BrokerAddress[] {
-    const seeds = this.get('bootstrap.servers').split(',').filter(Boolean);
-    if (seeds.length === 0) throw this.reject('bootstrap.servers', 'is missing');
+    const seeds = this.file.get('bootstrap.servers', 'metadata.broker.list').split(',').filter(Boolean);
+    if (seeds.length === 0) throw this.file.reject('bootstrap.servers', 'is missing');
     return seeds.map((text) => {
-      const [, host, port] = /^\s*(?:\w+:\/\/)?\[?([^\]]+?)\]?:(\d{1,5})\s*$/.exec(text) ?? [];
-      if (host === undefined) throw this.reject('bootstrap.servers', `has ${text}, which is no HOST:PORT`);
+      const address = /^\s*(?:\w+:\/\/)?([\w.-]+|\[[^\]]+\])\s*$/.test(text) ? `${text.trim()}:${DEFAULT_PORT}` : text;
+      const [, host, port] = /^\s*(?:\w+:\/\/)?\[?([^\]]+?)\]?:(\d{1,5})\s*$/.exec(address) ?? [];
+      if (host === undefined) throw this.file.reject('bootstrap.servers', `has ${text}, which is no HOST:PORT`);
       return { host, port: Number(port) };
     });
   }
 
   private account(tokenFile: string | null): SaslAccount {
-    const name = this.get('sasl.mechanism') || this.get('sasl.mechanisms') || 'GSSAPI';
+    const name = this.file.get('sasl.mechanism', 'sasl.mechanisms').toUpperCase() || 'GSSAPI';
     if (tokenFile !== null && name !== 'OAUTHBEARER')
-      throw this.reject('sasl.mechanism', `is ${name}, but kafka-token needs OAUTHBEARER`);
+      throw this.file.reject('sasl.mechanism', `is ${name}, but kafka-token needs OAUTHBEARER`);
     const mechanism = SASL_MECHANISMS.find((known) => known === name);
     if (mechanism === undefined) {
-      throw this.reject('sasl.mechanism', `is ${name}; known are ${SASL_MECHANISMS.join(', ')}`);
+      throw this.file.reject('sasl.mechanism', `is ${name}; known are ${SASL_MECHANISMS.join(', ')}`);
     }
     if (mechanism === 'OAUTHBEARER') {
       const source = tokenFile === null ? this.tokenEndpoint() : new TokenModule(tokenFile);
-      // Tokens expire by the real time, also on a test node whose clock is advanced.
-      const tokens = new BearerTokens(source, { clock: systemClock, scheduler: systemScheduler });
-      return { mechanism, tokens, extensions: this.extensions() };
+      return { mechanism, tokens: tokensOf(source), extensions: this.extensions() };
     }
     const valueOf = (option: string): string => {
-      if (!this.values.has(JAAS + option)) throw this.reject('sasl.jaas.config', `has no ${option}="…"`);
-      return this.values.get(JAAS + option)!;
+      const value = this.file.values.get(JAAS + option) ?? this.file.values.get(`sasl.${option}`)?.trim();
+      if (value !== undefined) return value;
+      throw this.file.reject(`sasl.${option}`, `is missing, and sasl.jaas.config has no ${option}="…"`);
     };
     return { mechanism, username: valueOf('username'), password: valueOf('password') };
   }
 
   private tokenEndpoint(): TokenEndpoint {
     const urlName = `${OAUTH}token.endpoint.url`;
-    const url = this.get(urlName);
-    if (!/^https?:/i.test(url) || !URL.canParse(url))
-      throw this.reject(
-        urlName,
-        `is ${url ? 'no URL of http or https' : 'missing'}. Other sources of tokens need kafka-token`,
-      );
-    const isEncoded = this.get(`${OAUTH}header.urlencode`).toLowerCase() === 'true';
+    const url = this.tokenUrl(urlName, this.file.get(urlName), '. Other sources of tokens need kafka-token');
+    const isEncoded = this.file.get(`${OAUTH}header.urlencode`).toLowerCase() === 'true';
     const credential = (part: string, option: string): string => {
       const name = `${OAUTH}client.credentials.client.${part}`;
-      const value = this.get(name) || this.get(`${OAUTH}client.${part}`) || this.get(JAAS + option);
-      if (value === '') throw this.reject(name, `is missing, and sasl.jaas.config has no ${option}="…"`);
+      const value = this.file.get(name, `${OAUTH}client.${part}`, JAAS + option);
+      if (value === '') throw this.file.reject(name, `is missing, and sasl.jaas.config has no ${option}="…"`);
       return isEncoded ? encodeURIComponent(value) : value;
     };
     return new TokenEndpoint({
-      url: new URL(url),
+      url,
       login: `${credential('id', 'clientId')}:${credential('secret', 'clientSecret')}`,
-      scope: this.get(`${OAUTH}scope`) || this.get(`${JAAS}scope`),
-      tls: this.tls(JAAS),
+      scope: this.file.get(`${OAUTH}scope`, `${JAAS}scope`),
+      tls: this.tokenServerTls(),
     });
+  }
+
+  private tokenUrl(name: string, text: string, advice = ''): URL {
+    if (/^https?:/i.test(text) && URL.canParse(text)) return new URL(text);
+    throw this.file.reject(name, `is ${text ? 'no URL of http or https' : 'missing'}${advice}`);
+  }
+
+  private tokenServerTls(): ConnectionOptions {
+    const properties = new TlsProperties(this.file, JAAS);
+    const options = properties.options();
+    const ca = options.ca ?? this.file.readOrWarn('https.ca.*', () => properties.authorities('https.ca'));
+    return { ...options, ...(ca && { ca }) };
   }
 
   private extensions(): string[] {
     const prefix = `${JAAS}extension_`;
-    const options = [...this.values].filter(([name]) => name.startsWith(prefix));
-    const listed = this.get(`${OAUTH}extensions`).split(/\s*,\s*/);
+    const options = [...this.file.values].filter(([name]) => name.startsWith(prefix));
+    const listed = this.file.get(`${OAUTH}extensions`).split(/\s*,\s*/);
     const extensions = [...options.map((option) => option.join('=').slice(prefix.length)), ...listed.filter(Boolean)];
     if (extensions.every((text) => /^(?!auth=)[A-Za-z]+=[ -~]+$/.test(text))) return extensions;
-    throw this.reject('an extension of OAUTHBEARER', 'needs a name of letters other than auth, and a value in ASCII');
-  }
-
-  /** `prefix` is empty for the brokers' settings. */
-  private tls(prefix: string): ConnectionOptions {
-    const inline = (name: string): string => withPemLines(this.get(`${prefix}ssl.${name}`));
-    const ca = inline('truststore.certificates') || this.pem(prefix, 'truststore');
-    const store = this.pem(prefix, 'keystore');
-    const cert = inline('keystore.certificate.chain') || store;
-    const key = inline('keystore.key') || store;
-    const passphrase = this.get(`${prefix}ssl.key.password`);
-    const isNameChecked = this.values.get(`${prefix}ssl.endpoint.identification.algorithm`)?.trim() !== '';
-    return {
-      ...(ca && { ca }),
-      ...(cert && { cert, key }),
-      ...(passphrase && { passphrase }),
-      ...(!isNameChecked && { checkServerIdentity: () => undefined }),
-    };
-  }
-
-  /** The content of a store; empty if there is none. */
-  private pem(prefix: string, store: 'truststore' | 'keystore'): string {
-    const name = `${prefix}ssl.${store}.location`;
-    const path = this.get(name);
-    if (path === '') return '';
-    let text: string;
-    try {
-      text = textOfFile(readFileSync(path));
-    } catch (error) {
-      throw this.reject(name, `cannot be read: ${(error as Error).message}`);
-    }
-    if (text.includes('-----BEGIN')) return withPemLines(text);
-    const pem =
-      store === 'truststore'
-        ? `keytool -exportcert -rfc -keystore ${path} -alias ALIAS > ca.pem`
-        : `keytool -importkeystore -srckeystore ${path} -destkeystore key.p12 -deststoretype PKCS12 && openssl pkcs12 -in key.p12 -out key.pem`;
-    throw this.reject(name, `is not PEM. Make it so, and name the new file: ${pem}`);
-  }
-
-  private reject(name: string, why: string): TidelineError {
-    return new TidelineError('bad-option', `${name} in ${this.file} ${why}`);
+    throw this.file.reject(
+      'an extension of OAUTHBEARER',
+      'needs a name of letters other than auth, and a value in ASCII',
+    );
   }
 }
 
-const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' };
-
-/** Java accepts PEM with spaces in place of its line ends, as a continued line leaves it. OpenSSL does not. */
-const withPemLines = (text: string): string =>
-  text.replaceAll(
-    /(-----BEGIN [^-]+-----)([\s\d+/=A-Za-z]+)(-----END [^-]+-----)[ \t]*\n?/g,
-    (_, begin: string, body: string, end: string) =>
-      `${begin}\n${body.replaceAll(/\s/g, '').replaceAll(/.{1,64}/g, '$&\n')}${end}\n`,
-  );
-
-/** Returns the options of a JAAS login module. A value is a bare word, or stands in double or single quotes. */
-const jaasOptionsOf = (text: string): ReadonlyMap<string, string> => {
-  const options = text.matchAll(/([\w.]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;]+))/g);
-  return new Map([...options].map(([, name, double, single, bare]) => [name, bare ?? unescaped(double ?? single)]));
-};
-
-/** Parses the format of java.util.Properties. A line that ends in a backslash continues in the next, unless it is a comment. */
-const parseProperties = (text: string): ReadonlyMap<string, string> => {
-  const values = new Map<string, string>();
-  const lines = text.split(/\r\n|\r|\n/).map((line) => line.trimStart());
-  for (let at = 0; at < lines.length; at++) {
-    let line = lines[at];
-    if (/^[#!]/.test(line)) continue;
-    while (/(?<!\\)(?:\\\\)*\\$/.test(line)) line = line.slice(0, -1) + (lines[++at] ?? '');
-    const [, name, value] = /^((?:\\.|[^\\=:\s])+)\s*[=:]?\s*(.*)$/.exec(line) ?? [];
-    if (name !== undefined) values.set(unescaped(name), unescaped(value));
-  }
-  return values;
-};
-
-const unescaped = (text: string): string =>
-  text.replaceAll(/\\(?:u([0-9a-fA-F]{4})|(.))/g, (_, code: string | undefined, character: string) =>
-    code === undefined ? (ESCAPES[character] ?? character) : String.fromCharCode(Number.parseInt(code, 16)),
-  );
+/** Tokens expire by the real time, also on a test node whose clock is advanced. */
+const tokensOf = (source: TokenSource): BearerTokens =>
+  new BearerTokens(source, { clock: systemClock, scheduler: systemScheduler });

@@ -1,8 +1,9 @@
-import { get as getPlain, type IncomingMessage } from 'node:http';
+import { get as getPlain, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import { get as getTls } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { ConnectionOptions } from 'node:tls';
 import { TidelineError } from '#kernel';
+import type { BearerTokens } from '../bearer-tokens.js';
 import type { RegisteredSchema } from './formats.js';
 
 const TIMEOUT_MS = 5_000;
@@ -13,11 +14,19 @@ const REFUSALS: readonly unknown[] = [401, 403];
 /** The setting of the properties file that gives `RegistryAccess.lost`. */
 export const LOST_SCHEMAS = 'tideline.lost.schemas';
 
+/** A login by token. Confluent Cloud also wants to be told the registry's cluster and the identity pool; each is empty if there is none. */
+export interface RegistryBearer {
+  readonly tokens: BearerTokens;
+  readonly cluster: string;
+  readonly identityPool: string;
+}
+
 export interface RegistryAccess {
   /** Addresses of one registry, which are tried in turn. */
   readonly urls: readonly string[];
-  /** `user:password`, or null for no authentication. */
+  /** `user:password`, or null if there is none. */
   readonly login: string | null;
+  readonly bearer?: RegistryBearer;
   /** Settings for https. */
   readonly tls: ConnectionOptions;
   /** The ids, GUIDs and subjects whose records do not wait for a schema that the registry lacks. */
@@ -34,6 +43,12 @@ export interface SchemaWithImports {
 
 const versionPathOf = (subject: string, version: number | 'latest', { deleted = false } = {}): string =>
   `subjects/${encodeURIComponent(subject)}/versions/${version}${deleted ? '?deleted=true' : ''}`;
+
+const headersOf = async ({ tokens, cluster, identityPool }: RegistryBearer): Promise<OutgoingHttpHeaders> => ({
+  authorization: `Bearer ${await tokens.current()}`,
+  ...(cluster && { 'target-sr-cluster': cluster }),
+  ...(identityPool && { 'confluent-identity-pool-id': identityPool }),
+});
 
 /** A client of Confluent's schema registry API. It keeps no schemas. */
 export class SchemaRegistry {
@@ -108,18 +123,20 @@ export class SchemaRegistry {
 
   /** Returns null for status 404, and for a refusal if the registry `mayRefuse`. */
   private async ask(path: string, { mayRefuse = false } = {}): Promise<RegisteredSchema | null> {
-    const { urls } = this.access;
+    const { urls, bearer } = this.access;
+    const headers = bearer === undefined ? {} : await headersOf(bearer);
     let reason = '';
     let retryAfterMs = 0;
     for (const index of [...urls.keys()].map((step) => (this.preferred + step) % urls.length)) {
       const signal = AbortSignal.timeout(TIMEOUT_MS);
       try {
-        const answer = await this.get(new URL(`${urls[index].replace(/\/$/, '')}/${path}`), signal);
+        const answer = await this.get(new URL(`${urls[index].replace(/\/$/, '')}/${path}`), headers, signal);
         const body = await text(answer);
         retryAfterMs = 1000 * Number(answer.headers['retry-after']) || 0;
         if (REFUSALS.includes(answer.statusCode)) {
           if (mayRefuse) return null;
-          throw new Error(`status ${answer.statusCode}. Check the login in basic.auth.user.info, and its rights`);
+          const setting = bearer === undefined ? 'basic.auth.user.info' : 'bearer.auth.*';
+          throw new Error(`status ${answer.statusCode}. Check the login in ${setting}, and its rights`);
         }
         if (answer.statusCode !== 200 && answer.statusCode !== 404) throw new Error(`status ${answer.statusCode}`);
         // A 404 that is no JSON comes from a proxy or a wrong URL, and says nothing about the schema.
@@ -134,11 +151,11 @@ export class SchemaRegistry {
     throw new TidelineError('not-ready', message, { details: { retryAfterMs } });
   }
 
-  /** Follows redirects. The login is sent only to the origin that it was given for. */
-  private async get(first: URL, signal: AbortSignal): Promise<IncomingMessage> {
+  /** Follows redirects. The login and the headers are sent only to the origin that they were given for. */
+  private async get(first: URL, headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<IncomingMessage> {
     const { login, tls } = this.access;
     for (let url = first, redirects = 0; ; redirects++) {
-      const options = { ...tls, signal, auth: url.origin === first.origin ? login : null };
+      const options = { ...tls, signal, ...(url.origin === first.origin && { auth: login, headers }) };
       const answer = await new Promise<IncomingMessage>((resolve, reject) => {
         (url.protocol === 'https:' ? getTls : getPlain)(url, options, resolve).on('error', reject);
       });

@@ -157,7 +157,7 @@ export const OPTION_TABLE = {
     ['standalone'],
     kind.optionalPath,
     null,
-    'Java client properties file for the external Kafka cluster: brokers, SASL, TLS, compression and schema registry',
+    'properties file of a Java or librdkafka client for the external Kafka cluster: brokers, SASL, TLS, compression and schema registry',
     { fallbackText: 'none' },
   ),
   'kafka-token': shared(
