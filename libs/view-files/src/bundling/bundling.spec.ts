@@ -31,6 +31,19 @@ test('views that read a file are refused until it is included, and the earlier b
   expect(seenBy(await open())).toBe('eur');
 });
 
+test('the variable to set is named if the temporary folder cannot be written', async () => {
+  repository = new Repository({ 'src/views.ts': declaring('orders') });
+  const variable = process.platform === 'win32' ? 'TEMP' : 'TMPDIR';
+  const before = process.env[variable];
+  process.env[variable] = repository.path('missing');
+  try {
+    await expect(bundle()).rejects.toThrow(/missing.* Set TMPDIR/);
+  } finally {
+    if (before === undefined) delete process.env[variable];
+    else process.env[variable] = before;
+  }
+});
+
 test('a package that its importer does not declare can be included', async () => {
   repository = new Repository({
     'src/views.ts': `import five from 'client';\n${declaring('orders', 'five')}`,

@@ -58,7 +58,7 @@ export const bundleViews = async (order: BundleOrder): Promise<BundleReport> => 
   if ([process.cwd(), ...include, ...sources.files].some((path) => isWithin(path, out)))
     throw defect(out, null, 'this folder would be replaced, but the bundle is made from it');
 
-  const trial = realpathSync(mkdtempSync(join(tmpdir(), 'tideline-bundle-')));
+  const trial = temporaryFolder();
   const folder = join(trial, 'views');
   try {
     const packages = await writeBundle(sources, order, folder);
@@ -69,6 +69,15 @@ export const bundleViews = async (order: BundleOrder): Promise<BundleReport> => 
   } finally {
     // Windows deletes no addon that is loaded.
     await rm(trial, { recursive: true, force: true }).catch(() => undefined);
+  }
+};
+
+const temporaryFolder = (): string => {
+  try {
+    return realpathSync(mkdtempSync(join(tmpdir(), 'tideline-bundle-')));
+  } catch (cause) {
+    const why = `the bundle is tried in a temporary folder, which cannot be made: ${(cause as Error).message}`;
+    throw new TidelineError('bad-option', `${why}. Set TMPDIR (TEMP on Windows) to a writable folder`, { cause });
   }
 };
 
