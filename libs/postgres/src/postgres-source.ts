@@ -42,6 +42,11 @@ const LOCKS = `
   select array_to_string(pg_blocking_pids($1), ', ') awaited,
     (select min(pid) from pg_locks where not granted and locktype = 'relation' and $1 = any(pg_blocking_pids(pid))) hindered`;
 
+/** A copy of an earlier run may be that of a paused node, and has a lock on its table. Its slot is gone, so only its snapshot shows it. */
+const END_COPIES = `
+  select pg_terminate_backend(pid) from pg_stat_activity
+  where application_name = $1 and datname = current_database() and backend_type = 'walsender' and backend_xmin is not null`;
+
 export interface PostgresSourceOptions {
   readonly url: string;
   /** The name of the slot and of the publication. */
@@ -108,6 +113,7 @@ class PostgresSession implements SourceSession {
       (isKnownServer && knownSlot === slot.name) || isUpgraded,
       hasSameNames ? upgradeAdvice : undefined,
     );
+    await catalog.rows(END_COPIES, [this.application]);
     // The cluster whose backup this one was restored from may still need its slot.
     if (isKnownServer && knownSlot !== slot.name && user === this.application) await this.releaseFormer(knownSlot!);
     const published =
@@ -177,6 +183,8 @@ class PostgresSession implements SourceSession {
       const [{ consistent_point: point }] = await connection.rows(
         `CREATE_REPLICATION_SLOT ${slot} TEMPORARY LOGICAL pgoutput USE_SNAPSHOT`,
       );
+      // The transaction has its snapshot now. The slot would keep the log for as long as the copy takes, and the server would end the copy at its limit.
+      await connection.rows(`DROP_REPLICATION_SLOT ${slot}`);
       // A table that was rewritten after the snapshot looks empty in it. With this lock, it cannot be rewritten any more.
       await connection.rows(`select from ${quotedTable(topic.origin)} limit 0`);
       const [now] = await tableShapesOf(this.catalog, this.slot.name, [topic]);

@@ -119,7 +119,7 @@ export { earlierFieldsTestOf } from './topics/earlier-fields.js';
 export * from './topics/followed-topics.js';
 export { FILTER_THROWS, ROW_IS_UNFIT, TableFilter, type FilterProblem } from './topics/table-filter.js';
 export * from './topics/outlet-topics.js';
-export { HashSet, hashOf } from './topics/hash-set.js';
+export { HashSet } from './topics/hash-set.js';
 export type { PostgresBinding, PostgresEvents, PostgresRows } from './topics/postgres-binding.js';
 export * from './topics/topic.js';
 export * from './topics/topic-values.js';

@@ -1,7 +1,7 @@
 import { LEVEL_OF } from '#kernel';
 import { isErasureIn } from '#maps';
 import { LINEARIZABLE, partitionsOf } from '#view-reads';
-import { HashSet, hashOf, parentKeyIn, referencesBelow, rowReaderOf } from '#views';
+import { HashSet, parentKeyIn, referencesBelow, rowReaderOf } from '#views';
 import type { ArchivePage, ArchiveRequest, DeclaredTopics, Reference, ViewQuery } from '#views';
 import { deadLetterOriginOf } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
@@ -77,14 +77,14 @@ export class FormerRows {
       for (const [i, { key, value, isErasure }] of page.entries()) {
         if (isErasure) found.delete(key.toString('latin1'));
         if (value === null) continue;
-        if (owners[i] !== 'erased') ofOthers.add(hashOf(key));
+        if (owners[i] !== 'erased') ofOthers.add(key);
         if (owners[i] === 'other') continue;
         if (found.size < WALKED_ROWS_MAX) found.set(key.toString('latin1'), Buffer.from(key));
         else areAll = false;
       }
     }
     const keys = [...found.values()];
-    const isShared = (key: Buffer): boolean => ofOthers.has(hashOf(key));
+    const isShared = (key: Buffer): boolean => ofOthers.has(key);
     return { own: keys.filter((key) => !isShared(key)), shared: keys.filter(isShared), areAll };
   }
 

@@ -149,6 +149,8 @@ export class MemoryDatabase {
   latencyMsMax = 1;
   /** The most rows that one call of a snapshot gives. */
   rowsPerFetch = 100;
+  /** Above zero, a snapshot gives one row at a time, and it and each row take a random time up to this. */
+  slowFetchMsMax = 0;
   /** The difference of the database's clock from the one that it was given. */
   clockOffsetMs = 0;
   /** While it is true, new slots and snapshots wait. */

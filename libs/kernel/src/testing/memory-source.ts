@@ -1,5 +1,6 @@
 import {
   TidelineError,
+  pause,
   randomBelow,
   randomChance,
   type ChangeSink,
@@ -226,12 +227,17 @@ class MemorySession implements SourceSession, Backend {
     return (await this.end()).isInspected;
   }
 
-  snapshot(name: string): Promise<TableSnapshot> {
+  async snapshot(name: string): Promise<TableSnapshot> {
     const { database } = this;
     const topic = this.topics.find((each) => each.name === name)!;
     const check = (): void => {
       if (!this.isAsInspected(topic)) throw failure(`the table ${topic.origin} has changed`);
     };
+    const delay = async (): Promise<void> => {
+      const { slowFetchMsMax, options } = database;
+      if (slowFetchMsMax > 0) await pause(this.source.scheduler, randomBelow(options.rng, slowFetchMsMax));
+    };
+    await delay();
     return this.askAfterOpenTransactions(() => {
       check();
       database.advance(1);
@@ -243,11 +249,11 @@ class MemorySession implements SourceSession, Backend {
       const next = (): typeof rows => {
         if (isClosed) throw failure('the snapshot is closed');
         check();
-        return rows.splice(0, database.rowsPerFetch);
+        return rows.splice(0, database.slowFetchMsMax > 0 ? 1 : database.rowsPerFetch);
       };
       return {
         position: database.end,
-        next: () => this.ask(next),
+        next: () => delay().then(() => this.ask(next)),
         close: () => (isClosed = true),
       };
     });

@@ -1,7 +1,7 @@
 import { KEY_BYTES_MAX, confidential } from '#kernel';
 import type { RowReader } from '../queries/fields.js';
 import { heldFormIn, parentKeyIn, type Constraints, type Reference } from './constraints.js';
-import { HashSet, hashOf } from './hash-set.js';
+import { HashSet } from './hash-set.js';
 import { rowReaderOf } from './topic-rows.js';
 import { nameOfUnique, type Unique } from './unique.js';
 
@@ -58,7 +58,7 @@ export class ConstraintAudit {
     const uniques = constraints.unique.map((rule) => ({
       rule,
       seen: new HashSet(),
-      suspects: new Set<number>(),
+      suspects: new HashSet(),
       count: 0,
     }));
     const parents = [];
@@ -69,14 +69,12 @@ export class ConstraintAudit {
       of++;
       for (const unique of uniques) {
         const form = heldFormIn(row, unique.rule, key);
-        if (form === null) continue;
-        const hash = hashOf(form);
-        if (!unique.seen.has(hash)) unique.seen.add(hash);
-        else if (unique.count++ < SUSPECTS_MAX) unique.suspects.add(hash);
+        if (form === null || unique.seen.add(form)) continue;
+        if (unique.count++ < SUSPECTS_MAX) unique.suspects.add(form);
       }
       for (const parent of parents) {
         const wanted = parentKeyIn(row, parent.reference.field);
-        if (wanted === null || parent.keys.has(hashOf(wanted))) continue;
+        if (wanted === null || parent.keys.has(wanted)) continue;
         parent.found ??= await confirmed(this.orphan(Buffer.from(key), parent.reference, wanted));
         if (parent.found !== null) parent.count++;
       }
@@ -103,7 +101,7 @@ export class ConstraintAudit {
 
   private async keysOf(topic: string): Promise<HashSet> {
     const keys = new HashSet();
-    for await (const { key } of this.stored.entries(topic)) keys.add(hashOf(key));
+    for await (const { key } of this.stored.entries(topic)) keys.add(key);
     return keys;
   }
 
@@ -121,11 +119,11 @@ export class ConstraintAudit {
   }
 
   /** Reads the topic again, since a hash does not tell the first entry that had it. */
-  private async firstPair(rule: Unique, suspects: ReadonlySet<number>): Promise<Example | null> {
+  private async firstPair(rule: Unique, suspects: HashSet): Promise<Example | null> {
     const holders = new Map<string, Buffer>();
     for await (const { key: found, row } of this.rows()) {
       const form = heldFormIn(row, rule, found);
-      if (form === null || !suspects.has(hashOf(form))) continue;
+      if (form === null || !suspects.has(form)) continue;
       const [key, other] = [Buffer.from(found), holders.get(form)];
       holders.set(form, key);
       if (other === undefined) continue;

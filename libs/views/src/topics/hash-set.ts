@@ -1,38 +1,68 @@
-import { hash as digestOf } from 'node:crypto';
+import { hash } from 'node:crypto';
 
-const HASH_DIGITS = 12;
-/** The tables grow one at a time, so growing needs little room beside the set. */
-const TABLES = 64;
-const FIRST_SLOTS = 16;
+const FIRST_SLOTS = 4;
 const LOAD_MAX = 3 / 4;
 
-/** Returns a number from 1 to 2^48. */
-export const hashOf = (content: string | Uint8Array): number =>
-  Number.parseInt(digestOf('sha1', content).slice(0, HASH_DIGITS), 16) + 1;
+/** Each slot has two words of a hash. The first word is odd, so zero marks a free slot. */
+interface Table {
+  words: Int32Array;
+  size: number;
+}
 
-const slotOf = (slots: Float64Array, hash: number): number => {
-  let slot = Math.floor(hash / TABLES) % slots.length;
-  while (slots[slot] !== 0 && slots[slot] !== hash) slot = (slot + 1) % slots.length;
-  return slot;
+const wordAt = (digest: string, at: number): number =>
+  digest.charCodeAt(at) |
+  (digest.charCodeAt(at + 1) << 8) |
+  (digest.charCodeAt(at + 2) << 16) |
+  (digest.charCodeAt(at + 3) << 24);
+
+/** Returns the index of the slot that has these words, or else of the free slot for them. */
+const indexOf = (words: Int32Array, first: number, second: number): number => {
+  const mask = words.length - 2;
+  let index = second & mask;
+  while (words[index] !== 0 && (words[index] !== first || words[index + 1] !== second)) index = (index + 2) & mask;
+  return index;
 };
 
-/** A set of the numbers of `hashOf`. It takes 11 to 22 bytes for each, outside the heap. */
-export class HashSet {
-  private readonly tables = Array.from({ length: TABLES }, () => ({ slots: new Float64Array(FIRST_SLOTS), size: 0 }));
+const put = (words: Int32Array, first: number, second: number): void => {
+  const index = indexOf(words, first, second);
+  words[index] = first;
+  words[index + 1] = second;
+};
 
-  has(hash: number): boolean {
-    const { slots } = this.tables[hash % TABLES];
-    return slots[slotOf(slots, hash)] === hash;
+const grow = (table: Table): void => {
+  const former = table.words;
+  table.words = new Int32Array(2 * former.length);
+  for (let i = 0; i < former.length; i += 2) if (former[i] !== 0) put(table.words, former[i], former[i + 1]);
+};
+
+/**
+ * A set of keys that keeps only their hashes. It takes 11 to 22 bytes for each, outside the heap. A text equals its bytes in UTF-8.
+ *
+ * Callers skip or keep a row by its answers, so it must not confuse two keys. A hash has 71 bits: among ten million keys and ten million
+ * other ones, that happens once in twenty million sets. With 48 bits, it would happen in every third set.
+ */
+export class HashSet {
+  size = 0;
+  /** A hash's first byte chooses its table. The tables grow one at a time, so growing needs little room beside the set. */
+  private readonly tables: Table[] = [];
+
+  has(key: string | Uint8Array): boolean {
+    if (this.size === 0) return false;
+    const digest = hash('sha1', key, 'binary');
+    const words = this.tables[digest.charCodeAt(0)]?.words;
+    return words !== undefined && words[indexOf(words, wordAt(digest, 1) | 1, wordAt(digest, 5))] !== 0;
   }
 
-  add(hash: number): void {
-    if (this.has(hash)) return;
-    const table = this.tables[hash % TABLES];
-    if (++table.size > LOAD_MAX * table.slots.length) {
-      const former = table.slots;
-      table.slots = new Float64Array(2 * former.length);
-      for (const each of former) if (each !== 0) table.slots[slotOf(table.slots, each)] = each;
-    }
-    table.slots[slotOf(table.slots, hash)] = hash;
+  /** Returns false if the set had the key already. */
+  add(key: string | Uint8Array): boolean {
+    const digest = hash('sha1', key, 'binary');
+    const table = (this.tables[digest.charCodeAt(0)] ??= { words: new Int32Array(2 * FIRST_SLOTS), size: 0 });
+    const first = wordAt(digest, 1) | 1;
+    const second = wordAt(digest, 5);
+    if (table.words[indexOf(table.words, first, second)] !== 0) return false;
+    if (++table.size > (LOAD_MAX * table.words.length) / 2) grow(table);
+    put(table.words, first, second);
+    this.size++;
+    return true;
   }
 }

@@ -1,9 +1,9 @@
+import { hash } from 'node:crypto';
 import { isTidelineError } from '#kernel';
 import { INDEXES_MAX, INDEX_FIELDS_MAX, byProblem, type FieldLists, type FieldValue } from '../queries/fields.js';
 import { QueryMatcher } from '../queries/query-matcher.js';
 import { queryOf } from '../queries/query.js';
 import { KEY_FIELD } from '../queries/where.js';
-import { hashOf } from './hash-set.js';
 import { checkFields } from './query-fields.js';
 
 /** Nodes send each other the names of their constraints every second, and a name has the whole condition. */
@@ -110,7 +110,8 @@ export const computedFieldOf = ({ fields, where = {} }: Unique): string | null =
     ([field, wanted]) => field !== KEY_FIELD && (wanted === null || typeof wanted !== 'object'),
   );
   if (isPlain && fields.length + conditions.length <= INDEX_FIELDS_MAX) return null;
-  return `$exempt-${hashOf(JSON.stringify(where)).toString(36)}`;
+  const number = Number.parseInt(hash('sha1', JSON.stringify(where)).slice(0, 12), 16) + 1;
+  return `$exempt-${number.toString(36)}`;
 };
 
 /** Returns the further fields of the constraint's index, each with the value that it has in the rows that the constraint concerns. */

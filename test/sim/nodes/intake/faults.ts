@@ -15,7 +15,7 @@ const OUTAGE_MS_MAX = 5_000;
 /** A large transaction or a copy is under way for about this long. */
 const ARRIVAL_MS_MAX = 300;
 /** A copy then lasts for seconds, in which the stream goes on. */
-const SLOW = { latencyMsMax: 200, rowsPerFetch: 1 };
+const SLOW_FETCH_MS_MAX = 400;
 const SLOW_DISK_MS_MAX = 1_000;
 const COMMITS_UNDONE_MAX = 30;
 
@@ -41,6 +41,15 @@ const during =
     await pause(scene.simulation.upTo(ARRIVAL_MS_MAX));
     await fault(scene);
   };
+
+/** The fault comes at some moment of a copy that takes seconds, in which the shop goes on changing that table. */
+const inSlowCopy = async (scene: Scene, fault: Fault): Promise<void> => {
+  const { database } = scene.shop;
+  database.slowFetchMsMax = SLOW_FETCH_MS_MAX;
+  scene.shop.migrate();
+  await Promise.all([pause(OUTAGE_MS_MAX), outage(scene).then(() => fault(scene))]);
+  database.slowFetchMsMax = 0;
+};
 
 const killOne: Fault = (scene) => kill(scene, [victimOf(scene)]);
 const writeLarge: Fault = ({ shop }) => void shop.writeLarge();
@@ -119,6 +128,7 @@ export const NODE_FAULTS: Readonly<Record<string, Fault>> = {
   'kill in a large transaction': during(writeLarge, killOne),
   'pause in a large transaction': during(writeLarge, pauseOne),
   'kill in a copy': during(({ shop }) => shop.migrate(), killOne),
+  'kill in a slow copy': (scene) => inSlowCopy(scene, killOne),
   'kill in a truncation': during(({ shop }) => shop.truncate(), killOne),
 };
 
@@ -159,14 +169,9 @@ export const HARMLESS_FAULTS: Readonly<Record<string, Fault>> = {
     ({ shop }) => shop.migrate(),
     ({ shop }) => shop.migrate(),
   ),
-  'slow copy': async (scene) => {
-    const { database } = scene.shop;
-    const { latencyMsMax, rowsPerFetch } = database;
-    Object.assign(database, SLOW);
-    scene.shop.migrate();
-    await pause(OUTAGE_MS_MAX);
-    Object.assign(database, { latencyMsMax, rowsPerFetch });
-  },
+  'slow copy': (scene) => inSlowCopy(scene, () => undefined),
+  'large transaction in a slow copy': (scene) => inSlowCopy(scene, writeLarge),
+  'truncation in a slow copy': (scene) => inSlowCopy(scene, ({ shop }) => shop.truncate()),
   'table with a problem': (scene) => stopTable(scene, scene.simulation.pick(['accounts', 'owners', 'outbox'])),
   'unpublished table': (scene) => unpublish(scene, 'accounts'),
   'copy behind an open transaction': async (scene) => {

@@ -2,6 +2,7 @@ import type { Replacement } from '../../mutants.js';
 
 const APP = 'apps/materializer/src';
 const COPY = `${APP}/intake/postgres/table-copy.js`;
+const KEYS = `${APP}/intake/postgres/copied-keys.js`;
 const POSTGRES_TARGET = `${APP}/intake/postgres/postgres-target.js`;
 const ROUND = `${APP}/intake/postgres/change-round.js`;
 const RUN = `${APP}/intake/postgres/intake-run.js`;
@@ -30,7 +31,7 @@ export const INTAKE_MUTANTS = {
     { file: WRITER, find: 'this.expected === null ? position : 0', replace: 'this.received.position' },
   ],
   'received-is-stored': [
-    { file: RUN, find: 'const moves = writer.appended', replace: 'const moves = writer.received' },
+    { file: RUN, find: 'if (writer.appended.position >', replace: 'if (writer.received.position >' },
     { file: RUN, find: '...writer.appended', replace: '...writer.received' },
   ],
   'read-skips-the-intake': [
@@ -44,9 +45,17 @@ export const INTAKE_MUTANTS = {
     { file: RUN, find: 'await writer.until(position);', replace: 'this.nextEnd = null; await writer.until(position);' },
   ],
   'read-misses-a-migration': [{ file: RUN, find: 'if (!isInspected)', replace: 'if (false)' }],
-  'copy-deletes-nothing': [{ file: COPY, find: 'await this.deleteOthers(partition, keys)', replace: '' }],
-  'copy-appends-every-row': [{ file: COPY, find: '!isSameRow(rows[i]', replace: 'true || !isSameRow(rows[i]' }],
-  'position-moves-during-a-copy': [{ file: RUN, find: '&& !copies.holdsPosition', replace: '' }],
+  'copy-deletes-nothing': [{ file: COPY, find: 'await this.deleteOutdated(partition, keys)', replace: '' }],
+  'copy-appends-every-row': [{ file: COPY, find: '!isSameRow(text,', replace: 'true || !isSameRow(text,' }],
+  'copy-overwrites-the-stream': [{ file: KEYS, find: 'this.ofStream.has(key)', replace: 'false' }],
+  'copy-overtakes-the-stream': [
+    {
+      file: COPY,
+      find: 'async putRows(snapshot, keys) {\n        await this.run.caughtUp();',
+      replace: 'async putRows(snapshot, keys) {',
+    },
+  ],
+  'outdated-entry-completes-an-update': [{ file: ROUND, find: 'topic.copiedKeys?.isOutdated(key)', replace: 'false' }],
   'truncation-is-repeated': [{ file: ROUND, find: '!target.has(partition, gathered)', replace: 'true' }],
   'fork-is-not-compared': [{ file: RUN, find: 'takenBefore > (claim.forkedAt ?? 0)', replace: 'true' }],
   'former-row-is-old': [{ file: ROUND, find: 'rows?.set(change.key, record.value ? value : null);', replace: '' }],
@@ -85,7 +94,9 @@ export const FAULT_OF: Record<keyof typeof INTAKE_MUTANTS, string> = {
   'read-misses-a-migration': 'migration',
   'copy-deletes-nothing': 'migration',
   'copy-appends-every-row': 'migration',
-  'position-moves-during-a-copy': 'slow copy',
+  'copy-overwrites-the-stream': 'slow copy',
+  'copy-overtakes-the-stream': 'slow copy',
+  'outdated-entry-completes-an-update': 'slow copy',
   'truncation-is-repeated': 'broken sessions after a truncation',
   'fork-is-not-compared': 'promotion',
   'former-row-is-old': 'large transaction',

@@ -7,7 +7,7 @@ import type { Seals } from './seals.js';
 
 /** A topic that takes the stream's changes. */
 export interface FedTopic extends AdmittingTopic {
-  /** False once the topic waits for a copy. */
+  /** False while the topic waits for a copy. */
   readonly isFed: boolean;
   /** Null for a topic of events. */
   readonly admission: RowAdmission | null;
@@ -91,7 +91,8 @@ const truncate = async (gathered: GatheredChange, end: BookmarkPosition): Promis
     }
   };
   await Promise.all(partitions.map(empty));
-  admission!.truncated();
+  admission!.reset();
+  topic.copiedKeys?.truncated();
 };
 
 const partitionOf = ({ topic: { target } }: GatheredChange, key: string | null): number =>
@@ -112,8 +113,12 @@ const formerRowsOf = async (changes: readonly GatheredChange[], from: number): P
     if (formerKey !== null && topic.isFed && !isAppended(changes[i], change.key))
       wanted.set(topic, (wanted.get(topic) ?? new Set<string>()).add(formerKey));
   }
-  const read = [...wanted].map(async ([topic, keys]) => [topic, await topic.target.someEntries(keys)] as const);
-  return new Map(await Promise.all(read));
+  const read = async ([topic, keys]: [FedTopic, Set<string>]): Promise<[FedTopic, Map<string, string | null>]> => {
+    const rows = await topic.target.someEntries(keys);
+    for (const key of rows.keys()) if (topic.copiedKeys?.isOutdated(key)) rows.set(key, null);
+    return [topic, rows];
+  };
+  return new Map(await Promise.all(Array.from(wanted, read)));
 };
 
 /** Yields the partial rows from this change on that have its topic, and no former entry so far. */
@@ -155,6 +160,7 @@ const fillBatches = async (
     const [rows, formerKey] = [formerRows.get(topic), formerKeyOf(gathered)];
     const former = formerKey === null ? null : rows!.get(formerKey);
     if (former === undefined) return i;
+    topic.copiedKeys?.streamed(change.key!);
     let { value } = change;
     if (isPartial(value)) {
       // After a change of its key, the former row's partition may be ahead of this one.
@@ -176,6 +182,7 @@ const fillBatches = async (
     if (record === null || !topic.isFed || (record.value === null && lacksEntry)) continue;
     if (bytes > 0 && bytes + bytesOf(record) > BATCH_BYTES) return i;
     bytes += bytesOf(record);
+    topic.copiedKeys?.renewed(change.key!);
     rows?.set(change.key!, record.value ? (value as string) : null);
     const batch = (batches.get(topic)![partition] ??= { records: [], last: gathered });
     batch.records.push(record);

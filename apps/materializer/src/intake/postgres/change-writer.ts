@@ -19,6 +19,8 @@ export const ROUND_BYTES = 512 * 1024;
 const CHANGE_BYTES = 48;
 /** Beyond this the oldest waiter is refused. Its readers have mostly given up, and the others ask again. */
 const WAITERS_MAX = 256;
+/** While the stream has a backlog, this many full rounds come before each step of a copy. The source ends a copy that stands still. */
+const ROUNDS_BEFORE_STEP = 4;
 
 const bytesOf = ({ key, value }: SourceChange): number =>
   CHANGE_BYTES + (key?.length ?? 0) + (typeof value === 'string' || (value && 'length' in value) ? value.length : 0);
@@ -48,8 +50,14 @@ interface Waiter {
   readonly reject: (error: Error) => void;
 }
 
+/** Appends of a copy, which wait for a moment between two rounds. */
+interface Step extends Pick<Waiter, 'resolve' | 'reject'> {
+  readonly work: (timestamp: number) => Promise<void>;
+  roundsBefore: number;
+}
+
 /**
- * Gathers the changes of a stream into rounds, and appends one round at a time.
+ * Gathers the changes of a stream into rounds, and appends one round at a time. The steps of a table's copy come between the rounds.
  *
  * A record's timestamp is its transaction's commit time. Timestamps never go back, and never pass this node's clock, so streams can go by
  * them. The transactions before the stored position are only compared with the stored last one.
@@ -67,7 +75,9 @@ export class ChangeWriter implements ChangeSink {
   private gatheredBytes = 0;
   /** The number of gathered changes whose transactions have ended. */
   private complete = 0;
-  private round: { readonly timestamp: number; readonly ended: Promise<void> } | null = null;
+  /** The round or step that is under way, with the least timestamp of its records. */
+  private round: { readonly timestamp: number } | null = null;
+  private step: Step | null = null;
   private wake: { readonly isNow: boolean; readonly cancel: () => void } | null = null;
   private waiters: Waiter[] = [];
   /** Whether the last round has appended a part of a transaction. */
@@ -168,9 +178,16 @@ export class ChangeWriter implements ChangeSink {
     });
   }
 
-  /** Resolves when the round that is under way has ended. */
-  async rested(): Promise<void> {
-    await this.round?.ended;
+  /**
+   * Runs the work while no round is under way, with the timestamp for its records, and then seals what can be sealed. An error of the work
+   * ends the run. Only one call may be under way.
+   */
+  betweenRounds(work: Step['work']): Promise<void> {
+    if (this.error !== null) return Promise.reject(this.error);
+    return new Promise((resolve, reject) => {
+      this.step = { work, resolve, reject, roundsBefore: ROUNDS_BEFORE_STEP };
+      this.schedule();
+    });
   }
 
   /** Resolves once the rounds have stopped between two transactions. They go on at `resume`. */
@@ -190,6 +207,7 @@ export class ChangeWriter implements ChangeSink {
   close(error: Error): void {
     this.error = error;
     this.pausing?.reject(error);
+    this.step?.reject(error);
     this.wake?.cancel();
     for (const { reject } of this.waiters.splice(0)) reject(error);
   }
@@ -205,15 +223,19 @@ export class ChangeWriter implements ChangeSink {
     return this.pausing !== null && this.round === null && !this.isDivided;
   }
 
-  private schedule(): void {
-    const { received, waiters, wake } = this;
-    if (this.isPaused) return this.pausing!.resolve();
+  private schedule({ isAfterStep = false } = {}): void {
+    const { received, waiters, wake, step, isPaused } = this;
+    if (isPaused) this.pausing!.resolve();
+    if (this.round !== null || this.error !== null || wake?.isNow) return;
     const isFull = this.gatheredBytes >= ROUND_BYTES;
-    if (this.round !== null || this.error !== null || wake?.isNow || (!isFull && received === this.appended)) return;
-    const isNow = isFull || waiters.some(({ position }) => position <= received.position);
+    if (step !== null && (isPaused || !isFull || step.roundsBefore-- === 0)) return this.beginStep(step);
+    if (isPaused || (!isFull && received === this.appended)) return;
+    // The next step would come before the changes have been gathered, and so would each one after it.
+    const isNow = isFull || isAfterStep || waiters.some(({ position }) => position <= received.position);
     const begin = (): void => {
       this.wake = null;
-      if (this.error === null && !this.isPaused) this.beginRound();
+      if (this.isPaused) this.schedule();
+      else if (this.error === null) this.beginRound();
     };
     if (isNow) {
       wake?.cancel();
@@ -221,6 +243,23 @@ export class ChangeWriter implements ChangeSink {
       // The rest of the stream's present chunk joins the round.
       queueMicrotask(begin);
     } else this.wake ??= { isNow, cancel: this.time.scheduler.after(GATHER_MS, begin) };
+  }
+
+  private beginStep({ work, resolve }: Step): void {
+    const timestamp = this.appendedBefore;
+    this.wake?.cancel();
+    this.wake = null;
+    this.round = { timestamp };
+    const finish = async (): Promise<void> => {
+      if (!this.isDivided) await this.run.seals.seal(this.appended.position);
+      this.step = null;
+      this.round = null;
+      this.schedule({ isAfterStep: true });
+      resolve();
+    };
+    work(timestamp)
+      .then(finish)
+      .catch((error: unknown) => this.run.fail(error));
   }
 
   private beginRound(): void {
@@ -246,6 +285,7 @@ export class ChangeWriter implements ChangeSink {
     // The check comes first, so that a source which goes away leaves the partitions sealed.
     const checked = divides || changes.length === 0 ? Promise.resolve() : this.run.checkCatalog(received.position);
     const appended = checked.then(() => appendRound(changes, openPosition, seals));
-    this.round = { timestamp, ended: appended.then(finish).catch((error: unknown) => this.run.fail(error)) };
+    this.round = { timestamp };
+    appended.then(finish).catch((error: unknown) => this.run.fail(error));
   }
 }

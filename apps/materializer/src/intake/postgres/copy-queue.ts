@@ -1,45 +1,31 @@
-import { formatDurationMs, retryDelayMs, toTidelineError, logTimeNow, type Clock, type SourceSession } from '#kernel';
-import type { ChangeWriter } from './change-writer.js';
-import type { IntakeState } from './intake-state.js';
+import { formatDurationMs, retryDelayMs, toTidelineError, type Clock } from '#kernel';
 import type { RunTopic } from './run-topic.js';
-import { TableCopy } from './table-copy.js';
+import { TableCopy, type CopyWriter, type TableCopyRun } from './table-copy.js';
 
 /** The pause before a failed copy is tried again. It is at least as long as the attempt was, to spare the source. */
 const RETRY = { minMs: 250, maxMs: 2_000 };
-/** A copied topic waits for the copies of further tables only if they are this small. */
-const SMALL_ROWS = 20_000;
 
 /** The run that copies belong to. */
-export interface CopyingRun {
-  readonly state: IntakeState;
-  readonly session: SourceSession;
+export interface CopyingRun extends TableCopyRun {
   readonly topics: readonly RunTopic[];
   readonly isOver: boolean;
-  /** Ends the run, so that the next one streams from the stored position. */
-  restart(): void;
   inspect(): Promise<void>;
   fail(error: unknown): void;
 }
 
-/**
- * Copies the tables of a run, one at a time and the smallest first, while the stream feeds the other topics. The stream passes the changes
- * of a table that come after its snapshot. So the stored position stays where it is, and a new run gives those changes again.
- */
+/** Copies the tables of a run, one at a time and the smallest first. */
 export class CopyQueue {
-  /** Whether the stored position must not move. */
-  holdsPosition = false;
+  private isBusy = false;
 
   constructor(
     private readonly run: CopyingRun,
-    private readonly writer: Pick<ChangeWriter, 'rested'>,
+    private readonly writer: CopyWriter,
     private readonly parts: { readonly clock: Clock; readonly say: (line: string) => void },
   ) {}
 
   /** Begins the copies that are due, unless some are under way. */
   wake(): void {
-    if (this.holdsPosition || this.run.isOver || this.next === undefined) return;
-    this.holdsPosition = true;
-    this.copyAll().catch((error: unknown) => this.run.fail(error));
+    if (!this.isBusy) this.copyAll().catch((error: unknown) => this.run.fail(error));
   }
 
   private get next(): RunTopic | undefined {
@@ -49,54 +35,36 @@ export class CopyQueue {
   }
 
   private async copyAll(): Promise<void> {
-    const { run } = this;
-    let rowsLeft: number | null = null;
-    for (let topic = this.next; topic !== undefined && !run.isOver; topic = this.next) {
-      if (rowsLeft !== null && (rowsLeft -= topic.inspection.rowsEstimate ?? SMALL_ROWS) <= 0) break;
-      if (await this.copy(topic)) rowsLeft ??= SMALL_ROWS;
-    }
-    if (rowsLeft === null) this.holdsPosition = false;
-    else run.restart();
+    this.isBusy = true;
+    for (let topic = this.next; topic !== undefined && !this.run.isOver; topic = this.next) await this.copy(topic);
+    this.isBusy = false;
   }
 
-  /** Returns false if the copy has failed, and the run can go on. */
-  private async copy(topic: RunTopic): Promise<boolean> {
+  /** A copy that fails is tried again later. @throws (rejects) only if the run cannot go on */
+  private async copy(topic: RunTopic): Promise<void> {
     const { run, parts } = this;
-    const { stored, target, stage } = topic;
-    const { name, origin } = stored.follows;
+    const { stage } = topic;
+    const { name, origin } = topic.follows;
     const { failure, failures } = stage.name === 'waiting' ? stage : { failure: null, failures: 0 };
     const beganMs = parts.clock.monotonicMs();
-    const timestamp = Math.max(logTimeNow(parts.clock), topic.timeMin);
-    const copy = new TableCopy(target, timestamp, ({ key, value }) => {
-      const record = topic.admission!.recordOf(key, value, timestamp);
-      if (topic.isStopped) throw topic.refusal!;
-      return record;
-    });
+    const copy = new TableCopy(topic, run, this.writer);
     topic.stage = { name: 'copying', copy, failure };
     // A copy that is interrupted must be known to the next run. The cause of a miss has mostly changed the catalog too.
-    await Promise.all([run.state.save(), this.writer.rested(), run.inspect()]);
-    // The stream's next seals would unseal the topic too, while the copy appends to it.
-    if (!run.isOver) await target.unseal();
-    if (run.isOver) return false;
-    topic.leftOut.clear();
+    await Promise.all([run.state.save(), run.inspect()]);
+    if (run.isOver) return;
     if (failure === null) parts.say(`copying table ${origin} into topic ${name}`);
     try {
-      stored.from = await copy.run(() => run.session.snapshot(name));
+      await copy.make();
     } catch (thrown) {
-      if (run.isOver || !target.isKnown) throw thrown;
-      if (topic.isStopped) return false;
+      if (run.isOver || topic.isStopped) return;
       const nowMs = parts.clock.monotonicMs();
       const dueMs = nowMs + Math.max(nowMs - beganMs, retryDelayMs(failures, RETRY));
       const why = `the copy of table ${origin} has failed, and is tried again: ${toTidelineError(thrown).message}`;
       topic.stage = { name: 'waiting', failure: why, failures: failures + 1, dueMs };
-      return false;
+      return;
     }
-    topic.copied();
-    await run.state.save();
     const took = formatDurationMs(Math.round(parts.clock.monotonicMs() - beganMs));
-    parts.say(
-      `topic ${name} has ${copy.rowsKept < copy.rowsRead ? `${copy.rowsKept} of ` : ''}the ${copy.rowsRead} rows of table ${origin}: ${copy.recordsAppended} records in ${took}`,
-    );
-    return true;
+    const rows = `${copy.rowsLeftOut > 0 ? `${copy.rowsRead - copy.rowsLeftOut} of ` : ''}the ${copy.rowsRead} rows`;
+    parts.say(`topic ${name} has ${rows} of table ${origin}: ${copy.recordsAppended} records in ${took}`);
   }
 }

@@ -30,7 +30,7 @@ export class IntakeHolds {
   /** `drain` resolves when the topics have every transaction that had committed before its call. */
   constructor(
     private readonly writer: Pick<ChangeWriter, 'pause' | 'resume'>,
-    private readonly drain: () => Promise<void>,
+    private readonly drain: () => Promise<unknown>,
     private readonly time: { readonly clock: Clock; readonly scheduler: Scheduler },
   ) {}
 

@@ -9,6 +9,7 @@ import { IntakeHolds } from './intake-holds.js';
 import { IntakeLag } from './intake-lag.js';
 import { NO_PROGRESS, type IntakeState, type Progress, type TopicState } from './intake-state.js';
 import { PostgresTarget, placeBefore } from './postgres-target.js';
+import { AWAITS_ROW } from './row-admission.js';
 import { RunTopic, type TopicParts } from './run-topic.js';
 import { Seals, type SealingRun } from './seals.js';
 
@@ -16,8 +17,6 @@ import { Seals, type SealingRun } from './seals.js';
 const TICK_MS = 1_000;
 const TICKS_PER_INSPECTION = 3;
 const INSPECTION_PAUSE_MS = 100;
-/** An awaited row has arrived when a reader has waited for this many more ends of the source. */
-const FURTHER_ENDS_MAX = 2;
 /** A stream that asks for the time gets an answer after this long, even if the intake is behind. */
 const TIME_PATIENCE_MS = 100;
 
@@ -53,6 +52,7 @@ const RESTORED = `the source was restored to an earlier state${UNDONE}`;
  *                  A promoted server goes on if it has the slot, and every transaction that has arrived.
  *     3  inspect   A table whose fingerprint has changed is copied, and events have a gap.
  *     4  follow    Append the stream's changes, and seal them between transactions. Each second, store the position that is appended, and only then confirm it.
+ *                  Tables are copied beside the stream (table-copy.ts), so the position moves on during a copy.
  *
  * A run reads all bookmarks before its save. If it is overtaken after that save, its skips fail against those of its successor.
  */
@@ -71,7 +71,7 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
     null;
   private byName = new Map<string, RunTopic>();
   /** The question for the source's end that has not been asked yet, and the one before it. */
-  private nextEnd: Promise<void> | null = null;
+  private nextEnd: Promise<number> | null = null;
   private lastQuestion: Promise<unknown> = Promise.resolve();
   /** Inspections run one at a time, and callers share the next one. Readers of a stopped topic share one that is delayed. */
   private nextInspection: Promise<void> | null = null;
@@ -142,6 +142,18 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
     if (step === 'confirm') return (await PostgresTarget.read(this.parts, target.topic)).sequences.join();
     const isHeld = target.hasSeals && (await holds.hold(id));
     return isHeld && !topic.lacksChanges && !target.isUnsealed.includes(true) ? target.sequences.join() : undefined;
+  }
+
+  async caughtUp(): Promise<number> {
+    // The writer refuses its oldest waiters while many readers wait, and that must not end a long copy.
+    for (;;) {
+      try {
+        return await this.untilEnd(this.following!.writer);
+      } catch (error) {
+        if (this.isOver) throw error;
+        await pause(this.parts.scheduler, INSPECTION_PAUSE_MS);
+      }
+    }
   }
 
   copySoon(): void {
@@ -221,22 +233,14 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
     if (refusal !== null) throw refusal;
   }
 
-  /** Waits for the source's end, and then for the later changes of the rows that the topic awaits at that point. */
   private async untilWhole({ admission, follows }: RunTopic, writer: ChangeWriter): Promise<void> {
-    await this.untilEnd(writer);
-    const { position } = writer.appended;
-    for (let ends = 0; (admission?.awaitsSince ?? Infinity) < position; ends++) {
-      if (ends === FURTHER_ENDS_MAX)
-        throw new TidelineError(
-          'not-ready',
-          `topic ${follows.name} waits for a later change of a row whose large values it lacks`,
-        );
-      await this.untilEnd(writer);
-    }
+    if (admission === null) await this.untilEnd(writer);
+    else if (!(await admission.untilWhole(() => this.untilEnd(writer))))
+      throw new TidelineError('not-ready', `topic ${follows.name} ${AWAITS_ROW}`);
   }
 
-  /** Callers share the next question, and never one that is under way, whose answer may be older than their call. */
-  private untilEnd(writer: ChangeWriter): Promise<void> {
+  /** Resolves with the stream's position. Callers share the next question, and never one that is under way, whose answer may be older than their call. */
+  private untilEnd(writer: ChangeWriter): Promise<number> {
     if (this.nextEnd !== null) return this.nextEnd;
     const answered = this.lastQuestion.then(async () => {
       this.nextEnd = null;
@@ -253,6 +257,7 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
       // The stream comes first, since a truncation in it explains the new files that the inspection finds.
       if (!isInspected) await this.inspect();
       writer.passTime(askedAt);
+      return writer.appended.position;
     }));
   }
 
@@ -375,8 +380,7 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
       this.lag.note(await session.figures(), writer);
       await pause(parts.scheduler, TICK_MS);
       if (this.isOver) return;
-      const moves = writer.appended.position > state.progress.position && !copies.holdsPosition;
-      if (moves) {
+      if (writer.appended.position > state.progress.position) {
         state.progress = { ...state.progress, ...writer.appended };
         await state.save();
       }

@@ -124,6 +124,13 @@ export class PostgresTarget extends IntakeTarget {
     this.noteEnd(partition);
   }
 
+  /** Moves the bookmarks that are before this position to it. */
+  async pass(position: number, timestamp: number): Promise<void> {
+    const place = placeBefore(position, timestamp);
+    const behind = this.partitions.filter((partition) => this.placeOf(partition).rank < place.rank);
+    await Promise.all(behind.map((partition) => this.append(partition, [], place)));
+  }
+
   /** Moves each bookmark's sequence, so that no earlier run can append. A table's first batch says that its first copy is to come. */
   async fence({ isTable }: { readonly isTable: boolean }): Promise<void> {
     const fence = async (partition: number): Promise<void> => {

@@ -1,6 +1,7 @@
 import { toTidelineError, type FlawedRow, type PartialRow } from '#kernel';
 import type { RowFilter } from '#view-files';
 import type { RecordInput } from '#wire';
+import type { CopiedKeys } from './copied-keys.js';
 import type { LeftOutRows } from './left-out-rows.js';
 import { recordOf, type PostgresTarget } from './postgres-target.js';
 
@@ -8,13 +9,20 @@ import { recordOf, type PostgresTarget } from './postgres-target.js';
 const AWAITED_CHARS_MAX = 16 * 1024 * 1024;
 /** One query reads at most this many rows of the table. */
 const READ_AHEAD_ROWS = 32;
+/** An awaited row has arrived when the stream has passed this many more ends of the source. */
+const FURTHER_ENDS_MAX = 2;
 /** The text of an awaited row that the table no longer has. */
 const NO_COLUMNS = '{}';
+
+/** Completes the sentence "The topic …", if `untilWhole` has waited in vain. */
+export const AWAITS_ROW = 'waits for a later change of a row whose large values it lacks';
 
 export interface AdmittingTopic {
   readonly target: PostgresTarget;
   readonly filter: RowFilter | null;
   readonly leftOut: LeftOutRows;
+  /** Null unless the topic takes the stream's changes while its table is copied. */
+  readonly copiedKeys: CopiedKeys | null;
   /** The topic cannot have a change, so its table is copied. */
   miss(reason: string): void;
   stop(problem: string): void;
@@ -37,7 +45,7 @@ interface AwaitedRow {
  */
 export class RowAdmission {
   /** The position of the oldest change that the topic's log lacks because its row is awaited. */
-  awaitsSince = Infinity;
+  private awaitsSince = Infinity;
   private readonly awaited = new Map<string, AwaitedRow>();
   private awaitedChars = 0;
   private readonly readAhead = new Map<PartialRow, Promise<Awaited<ReturnType<PartialRow['readCurrent']>> | void>>();
@@ -46,6 +54,16 @@ export class RowAdmission {
 
   get isAwaiting(): boolean {
     return this.awaited.size > 0;
+  }
+
+  /**
+   * Waits for the source's end, and then for the later changes of the rows that are awaited at that point. Resolves with false if those do
+   * not come. `untilEnd` resolves with the stream's position once it has passed the source's present end.
+   */
+  async untilWhole(untilEnd: () => Promise<number>): Promise<boolean> {
+    const position = await untilEnd();
+    for (let ends = 0; this.awaitsSince < position && ends < FURTHER_ENDS_MAX; ends++) await untilEnd();
+    return this.awaitsSince >= position;
   }
 
   /** Returns the row's record, which is a deletion if the row is to have no entry. Returns null for a key that no entry can have. */
@@ -85,7 +103,8 @@ export class RowAdmission {
     upcoming: Iterable<PartialRow>,
   ): Promise<string | FlawedRow | null | void> {
     const { topic } = this;
-    if (topic.filter === null && topic.leftOut.isEmpty) return topic.miss('the former row of an update is gone');
+    const hasAllRows = topic.filter === null && topic.leftOut.isEmpty && topic.copiedKeys === null;
+    if (hasAllRows) return topic.miss('the former row of an update is gone');
     const earlier = this.awaited.get(partial.formerKey);
     const mixed = earlier && this.complete(partial, earlier.text);
     if (earlier !== undefined && position >= earlier.exactFrom) return mixed;
@@ -107,7 +126,8 @@ export class RowAdmission {
       topic.miss('too many updates have lacked their large values');
   }
 
-  truncated(): void {
+  /** Awaits no row any more, since the table was truncated or is copied anew. */
+  reset(): void {
     for (const key of this.awaited.keys()) this.endWait(key);
   }
 

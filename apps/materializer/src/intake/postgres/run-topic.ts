@@ -3,6 +3,7 @@ import type { RowFilter } from '#view-files';
 import { lastingRefusal } from '#views';
 import type { IntakeStatus } from '#wire';
 import type { StreamedTopic } from './change-writer.js';
+import type { CopiedKeys } from './copied-keys.js';
 import type { IntakeState, TopicState } from './intake-state.js';
 import { LeftOutRows } from './left-out-rows.js';
 import type { PostgresTarget } from './postgres-target.js';
@@ -11,12 +12,13 @@ import type { SealedTopic } from './seals.js';
 import type { TableCopy } from './table-copy.js';
 
 /**
- *     starting ──► fed ──a miss──► waiting ──► copying ──► copied, until the next run feeds it
- *        ├───────────────────────────▲  ▲─────────┘ a failure, with a pause
+ *                   ▼──────────────────────────────┐
+ *     starting ──► fed ──a miss──► waiting ──► copying
+ *        ├───────────────────────────▲  ▲─────────┘ a failure or a miss, with a pause
  *        └──► stopped, until the next run. A faulty filter also leads here from fed and from copying.
  */
 export type TopicStage =
-  | { readonly name: 'starting' | 'fed' | 'copied' }
+  | { readonly name: 'starting' | 'fed' }
   | { readonly name: 'stopped'; readonly problem: string }
   | { readonly name: 'waiting'; readonly failure: string | null; readonly failures: number; readonly dueMs: number }
   | { readonly name: 'copying'; readonly copy: TableCopy; readonly failure: string | null };
@@ -69,11 +71,15 @@ export class RunTopic implements StreamedTopic, SealedTopic {
 
   /** Events arrive in spite of a problem, as far as the source gives them. */
   get isFed(): boolean {
-    return this.stage.name === 'fed' || this.stored.follows.kind !== 'table';
+    return this.stage.name === 'fed' || this.stored.follows.kind !== 'table' || this.copiedKeys !== null;
+  }
+
+  get copiedKeys(): CopiedKeys | null {
+    return this.stage.name === 'copying' ? this.stage.copy.keys : null;
   }
 
   get lacksChanges(): boolean {
-    return !this.isFed || this.admission?.isAwaiting === true;
+    return !this.isFed || this.stage.name === 'copying' || this.admission?.isAwaiting === true;
   }
 
   get lacksRows(): boolean {
@@ -110,14 +116,18 @@ export class RunTopic implements StreamedTopic, SealedTopic {
     if (this.stored.fingerprint !== null) this.stored.baseline = inspection.baseline;
   }
 
-  copied(): void {
+  /** The topic has the table's snapshot at this position, and the stream's changes since then. */
+  copied(position: number): void {
+    this.stored.from = position;
     this.stored.fingerprint = this.inspection.fingerprint;
     this.inspected(this.inspection);
-    this.stage = { name: 'copied' };
+    this.admission!.appended();
+    this.stage = { name: 'fed' };
   }
 
   miss(reason: string): void {
     if (!this.isFed) return;
+    if (this.stage.name === 'copying') return this.stage.copy.abandon(reason);
     // The end of a run makes its last lookups fail. The next run gets that change again, since this topic appends no later one.
     if (!this.run.isOver || this.admission === null) this.noteMiss(reason);
     if (this.follows.kind !== 'table') return;
@@ -127,6 +137,7 @@ export class RunTopic implements StreamedTopic, SealedTopic {
 
   stop(problem: string): void {
     this.run.state.miss(this.stored, problem);
+    if (this.stage.name === 'copying') this.stage.copy.abandon(problem);
     this.stage = { name: 'stopped', problem };
   }
 
@@ -171,7 +182,7 @@ export class RunTopic implements StreamedTopic, SealedTopic {
   get status(): IntakeStatus['topics'][number] {
     const { stage, stored, inspection } = this;
     const { name, kind, origin } = stored.follows;
-    const states = { starting: 'waiting', fed: 'following', copied: 'copying', stopped: 'stopped' } as const;
+    const states = { starting: 'waiting', fed: 'following', stopped: 'stopped' } as const;
     const isStopped = stage.name === 'waiting' && stage.failure !== null;
     return {
       name,

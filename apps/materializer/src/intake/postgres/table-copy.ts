@@ -1,8 +1,24 @@
-import { exactJson, exactText, type SourceRow, type TableSnapshot } from '#kernel';
-import { HashSet, hashOf } from '#views';
+import { TidelineError, exactJson, exactText, type SourceRow, type SourceSession, type TableSnapshot } from '#kernel';
 import type { RecordInput } from '#wire';
 import { BATCH_BYTES, bytesOf } from '../intake-target.js';
-import { placeBefore, type PostgresTarget } from './postgres-target.js';
+import type { ChangeWriter } from './change-writer.js';
+import { CopiedKeys } from './copied-keys.js';
+import type { IntakeState } from './intake-state.js';
+import { AWAITS_ROW } from './row-admission.js';
+import type { RunTopic } from './run-topic.js';
+
+/** The run that a copy belongs to. */
+export interface TableCopyRun {
+  readonly state: IntakeState;
+  readonly session: SourceSession;
+  /**
+   * Resolves with the stream's position, once it has appended every transaction that the source had committed before the call.
+   * @throws (rejects) only if the run ends
+   */
+  caughtUp(): Promise<number>;
+}
+
+export type CopyWriter = Pick<ChangeWriter, 'betweenRounds'>;
 
 /** A completed row has its JSON columns without the source's spaces. */
 const isSameRow = (one: string, other: string | null | undefined): boolean => {
@@ -15,61 +31,142 @@ const isSameRow = (one: string, other: string | null | undefined): boolean => {
 };
 
 /**
- * Makes a topic equal to a snapshot of its table, and appends only the differences. It holds one page of rows. If the topic has entries,
- * it also holds a hash of each row's key, by which it finds the entries to delete.
+ * Makes a topic equal to its table while the stream goes on, so that the source need keep nothing for the copy. It appends only differences.
+ *
+ *     1  feed       Wait for the stream to pass what has made the copy necessary. From then on, it appends the table's changes again.
+ *     2  snapshot   Take it, and wait for the stream to pass it. Every later change of the stream is then newer than the snapshot.
+ *     3  rows       Append the snapshot's rows, except those whose keys the stream has changed since step 1.
+ *     4  deletions  Delete the entries that neither the snapshot nor the stream has given.
+ *     5  end        Store that the topic agrees with its table. Only then is it sealed, so no derived view shows a step before this one.
+ *
+ * So each key gets its last change from the stream, or else its row from the snapshot. A copy that is interrupted begins again at step 1.
+ * It holds one page of rows, and hashes of keys (copied-keys.ts).
  */
 export class TableCopy {
   rowsRead = 0;
-  rowsKept = 0;
+  /** The rows of the snapshot that get no entry, mostly because of the topic's filter. */
+  rowsLeftOut = 0;
   recordsAppended = 0;
+  /** Null unless the stream feeds the topic. */
+  keys: CopiedKeys | null = null;
+  private failure: TidelineError | null = null;
 
   constructor(
-    private readonly target: PostgresTarget,
-    private readonly timestamp: number,
-    /** Returns a row's record. The topic has an entry only for a record with a value. */
-    private readonly recordOf: (row: SourceRow) => RecordInput | null,
+    private readonly topic: RunTopic,
+    private readonly run: TableCopyRun,
+    private readonly writer: CopyWriter,
   ) {}
 
-  /** @throws (rejects) the errors of `recordOf`, the snapshot, the view and the log */
-  async run(takeSnapshot: () => Promise<TableSnapshot>): Promise<number> {
-    const { entries, partitions } = this.target;
-    const areEmpty = await Promise.all(partitions.map((partition) => entries.isEmpty(partition)));
-    const keys = areEmpty.every(Boolean) ? null : new HashSet();
-    const snapshot = await takeSnapshot();
+  /** @throws (rejects) the reason of `abandon`, and the errors of the snapshot, the view and the run */
+  async make(): Promise<void> {
+    const { topic, run } = this;
+    const { target } = topic;
+    // A wait for room in this topic would hold up the stream, and with it all other topics.
+    target.onFull = (reason) => this.abandon(reason);
     try {
-      await this.putRows(snapshot, keys);
+      const keys = await this.feed();
+      const snapshot = await run.session.snapshot(topic.follows.name);
+      await this.putRows(snapshot, keys).finally(() => snapshot.close());
+      await this.untilLookupsAreStreamed();
+      if (keys.hasOutdatedEntries)
+        for (const partition of target.partitions) await this.deleteOutdated(partition, keys);
+      await this.step(async (timestamp) => {
+        // After a failover, the bookmarks tell whether the topic has rows that the new server lacks.
+        await target.pass(snapshot.position, timestamp);
+        topic.copied(snapshot.position);
+        // The very next round must wait for room, since nothing would make up for a change that it drops.
+        target.onFull = null;
+        await run.state.save();
+      });
     } finally {
-      snapshot.close();
+      target.onFull = null;
+      this.keys = null;
     }
-    if (keys !== null) for (const partition of partitions) await this.deleteOthers(partition, keys);
-    await this.target.skip(placeBefore(snapshot.position, this.timestamp));
-    return snapshot.position;
   }
 
-  private async putRows(snapshot: TableSnapshot, keys: HashSet | null): Promise<void> {
+  /** The topic has missed a change of the stream, so this copy cannot make it right. */
+  abandon(reason: string): void {
+    this.failure ??= new TidelineError('not-ready', reason);
+    this.keys = null;
+  }
+
+  private async feed(): Promise<CopiedKeys> {
+    const { target, leftOut, admission } = this.topic;
+    await this.run.caughtUp();
+    const areEmpty = await Promise.all(target.partitions.map((partition) => target.entries.isEmpty(partition)));
+    const keys = new CopiedKeys({ hasEntries: areEmpty.includes(false) });
+    await this.step(async () => {
+      await target.unseal();
+      leftOut.clear();
+      admission!.reset();
+      admission!.appended();
+      this.keys = keys;
+    });
+    return keys;
+  }
+
+  private async putRows(snapshot: TableSnapshot, keys: CopiedKeys): Promise<void> {
+    await this.run.caughtUp();
     for (let page = await snapshot.next(); page.length > 0; page = await snapshot.next()) {
-      const all = page.map((row) => this.recordOf(row));
-      const rows = page.filter((_, i) => all[i]?.value);
-      const records = all.filter((record): record is RecordInput => Boolean(record?.value));
-      if (keys !== null) for (const { key } of records) keys.add(hashOf(key!));
-      const stored = keys && (await this.target.entries.all(rows.map(({ key }) => key)));
-      await this.append(
-        stored ? records.filter((_, i) => !isSameRow(rows[i].value as string, stored.get(rows[i].key))) : records,
-      );
+      await this.putPage(page, keys);
       this.rowsRead += page.length;
-      this.rowsKept += rows.length;
     }
   }
 
-  private async deleteOthers(partition: number, keys: HashSet): Promise<void> {
-    const { target, timestamp } = this;
-    for await (const page of target.entries.keyPages(partition))
-      await this.append(page.filter((key) => !keys.has(hashOf(key))).map((key) => ({ key, value: null, timestamp })));
+  private async putPage(page: readonly SourceRow[], keys: CopiedKeys): Promise<void> {
+    const { target, admission } = this.topic;
+    const rows: { readonly key: string; readonly text: string; readonly record: RecordInput }[] = [];
+    for (const { key, value } of page) {
+      if (this.failure !== null) throw this.failure;
+      if (keys.isStreamed(key)) continue;
+      const record = admission!.recordOf(key, value, 0);
+      if (record?.value) rows.push({ key, text: value as string, record });
+      else this.rowsLeftOut++;
+    }
+    const stored = keys.hasOutdatedEntries ? await target.entries.all(rows.map(({ key }) => key)) : null;
+    const areChanged = rows.map(({ key, text }) => !isSameRow(text, stored?.get(key)));
+    if (areChanged.includes(true)) await Promise.all(target.partitions.map((partition) => target.untilRoom(partition)));
+    await this.step((timestamp) => {
+      const records: RecordInput[] = [];
+      for (const [i, { key, record }] of rows.entries()) {
+        // The stream has gone on during the waits above.
+        if (keys.isStreamed(key)) continue;
+        keys.renewed(key);
+        if (areChanged[i]) records.push({ ...record, timestamp });
+      }
+      return this.append(records);
+    });
+  }
+
+  /**
+   * An update that lacks its large values, and whose row the copy had not given yet, was completed from the table (row-admission.ts). That
+   * row may be ahead of the stream, or be awaited. Until the stream has given its later changes, the topic is no state of the database.
+   */
+  private async untilLookupsAreStreamed(): Promise<void> {
+    if (!(await this.topic.admission!.untilWhole(() => this.run.caughtUp()))) this.abandon(`the topic ${AWAITS_ROW}`);
+  }
+
+  private async deleteOutdated(partition: number, keys: CopiedKeys): Promise<void> {
+    for await (const page of this.topic.target.entries.keyPages(partition)) {
+      const outdated = page.filter((key) => keys.isOutdated(key));
+      if (outdated.length === 0) continue;
+      await this.step((timestamp) =>
+        this.append(outdated.flatMap((key) => (keys.isOutdated(key) ? { key, value: null, timestamp } : []))),
+      );
+    }
+  }
+
+  /** Runs the work between two rounds of the stream, unless the copy is abandoned by then. */
+  private async step(work: (timestamp: number) => Promise<void>): Promise<void> {
+    await this.writer.betweenRounds(async (timestamp) => {
+      if (this.failure === null) await work(Math.max(timestamp, this.topic.timeMin));
+    });
+    if (this.failure !== null) throw this.failure;
   }
 
   private async append(records: readonly RecordInput[]): Promise<void> {
-    const { target } = this;
-    for (let i = 0; i < records.length;) {
+    const { target } = this.topic;
+    for (let i = 0; i < records.length && this.failure === null;) {
       const batches: RecordInput[][] = [];
       for (let bytes = 0; i < records.length && (bytes === 0 || bytes + bytesOf(records[i]) <= BATCH_BYTES); i++) {
         bytes += bytesOf(records[i]);
