@@ -12,6 +12,7 @@ export const branches = topic('branches', {
   value: z.object({ bbalance: z.int() }),
   postgres: { table: 'pgbench_branches' },
 });
+export const audit = topic('audit', { events: { sent: z.int() }, postgres: { messages: 'audit' } });
 /** A topic of the cluster's own, whose reads are compared with those of a followed one. */
 export const ownAccounts = topic('own-accounts', { value: account });
 

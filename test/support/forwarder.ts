@@ -5,6 +5,7 @@ export class Forwarder {
   /** The number of connections so far. */
   connections = 0;
   private silentBelow = 0;
+  private hold: { readonly text: string; readonly held: Set<Socket> } | null = null;
   private readonly sockets = new Set<Socket>();
   private readonly server = createServer((near) => this.forward(near));
 
@@ -30,6 +31,21 @@ export class Forwarder {
     this.silentBelow = which === 'all' ? Infinity : this.connections;
   }
 
+  /** The number of connections whose answers the present hold has held back. */
+  get held(): number {
+    return this.hold?.held.size ?? 0;
+  }
+
+  /** Until `release`, holds back all answers to a client once it has sent this text. */
+  holdAfter(text: string): void {
+    this.hold = { text, held: new Set() };
+  }
+
+  release(): void {
+    for (const far of this.hold?.held ?? []) far.resume();
+    this.hold = null;
+  }
+
   /** Closes all connections, and later ones until there is a `target` again. */
   disconnect(): void {
     this.target = null;
@@ -47,6 +63,7 @@ export class Forwarder {
     // A connection that reached the server without a byte would keep it waiting, which a dead network does not.
     if (index < this.silentBelow) return void this.sockets.add(near.on('error', () => undefined));
     const far = connect(this.target, '127.0.0.1');
+    near.on('data', (chunk) => this.hold !== null && chunk.includes(this.hold.text) && this.hold.held.add(far.pause()));
     near.on('data', (chunk) => index >= this.silentBelow && far.write(this.change(chunk)));
     far.on('data', (chunk) => index >= this.silentBelow && near.write(chunk));
     for (const [socket, other] of [

@@ -9,7 +9,7 @@ import { POSTGRES_PROGRAMS, startPostgres } from '../../support/postgres-server.
 import { FULL_SIZE_SECONDS, median, quantile } from '../bench.js';
 import type { Benchmark, BenchmarkSettings, Contender, Sample } from '../bench.js';
 import { runInFlight } from '../in-flight.js';
-import { accounts, balances, ownAccounts } from '../postgres-views.js';
+import { accounts, audit, balances, ownAccounts, tellers } from '../postgres-views.js';
 import { cpuSeconds, residentBytes } from '../processes.js';
 import { RELEASE, benchFileOf } from '../release.js';
 import { describeTideline, startTideline } from '../tideline-cluster.js';
@@ -21,6 +21,10 @@ const BACKLOG_TRANSACTIONS_PER_SECOND = 20_000;
 /** The rate of pgbench beside timed reads, which leaves the two cores some room. */
 const RATE_BESIDE_READS = 500;
 const MIB = 1024 ** 2;
+/** The slot's limit in `copy under load`. On two cores, pgbench writes more than five times as much during the copy. */
+const SLOT_BYTES_PER_ROW = 16;
+const SLOT = `SELECT pg_current_wal_lsn() - '0/0' AS written, pg_current_wal_lsn() - confirmed_flush_lsn AS unconfirmed,
+  pg_current_wal_lsn() - restart_lsn AS retained, wal_status FROM pg_replication_slots WHERE NOT temporary`;
 const GROUP_BY = 'SELECT bid, count(*) AS accounts, sum(abalance) AS balance FROM pgbench_accounts GROUP BY bid';
 
 const rowsOf = ({ rows, seconds }: BenchmarkSettings, which: string): number =>
@@ -36,6 +40,7 @@ const startBank = async (rows: number) => {
   return {
     server,
     sql,
+    rows,
     /** Runs four clients, and returns the transactions and their rate. */
     pgbench: async (...args: string[]): Promise<{ transactions: number; rate: number }> => {
       const printed = await server.run('pgbench', '-n', '-M', 'prepared', '-c', '4', ...args, server.url);
@@ -123,8 +128,57 @@ const timed = async (read: () => Promise<unknown>): Promise<number> => {
 
 const secondsFlag = (seconds: number): string[] => ['-T', String(Math.ceil(seconds))];
 
+/** Copies the accounts under pgbench, with a slot limit far below the log of that time. It fails if the slot or an event is lost. */
+const copyUnderLoad = async (node: Follower, { sql, pgbench, rows }: Bank): Promise<Sample> => {
+  const limitMib = Math.max(64, Math.round((rows * SLOT_BYTES_PER_ROW) / MIB));
+  // Only a checkpoint enforces the limit, so they must come often.
+  await sql.query(`ALTER SYSTEM SET max_wal_size = '${Math.round(limitMib / 2)}MB'`);
+  await sql.query('CHECKPOINT');
+  await sql.query(`ALTER SYSTEM SET max_slot_wal_keep_size = '${limitMib}MB'`);
+  await sql.query('SELECT pg_reload_conf()');
+  const slots: Record<string, string>[] = [];
+  const readsMs: number[] = [];
+  let isCopied = false;
+  const load = async (): Promise<void> => {
+    // The table gets its name back on this connection, and pgbench must come after that.
+    await sql.query('SELECT');
+    while (!isCopied) await pgbench('-R', String(RATE_BESIDE_READS), '-T', '2');
+  };
+  const watch = async (): Promise<void> => {
+    for (; !isCopied; await sleep(200)) {
+      const event = JSON.stringify({ key: String(slots.length), type: 'sent', value: 1 });
+      await sql.query("SELECT pg_logical_emit_message(true, 'audit', $1::text)", [event]);
+      slots.push((await sql.query(SLOT)).rows[0]);
+      assert(slots.at(-1)!['wal_status'] !== 'lost', 'the slot is lost');
+      readsMs.push(await timed(() => node.client.topic(tellers).get('1')));
+    }
+  };
+  const copied = timed(node.copy).finally(() => (isCopied = true));
+  const [copyMs] = await Promise.all([copied, load(), watch()]);
+  const { entries } = await node.client.view(balances).find({ limit: 1000 });
+  const theirs = (await sql.query(GROUP_BY)).rows.map(({ bid, accounts, balance }) => `${bid} ${accounts} ${balance}`);
+  const ours = entries.map(({ value: { bid, accounts, balance } }) => `${bid} ${accounts} ${balance}`);
+  assert(ours.sort().join() === theirs.sort().join(), 'the balances differ from those of PostgreSQL');
+  let events = 0;
+  for await (const _ of node.client.view(audit.name).entries()) events++;
+  assert(events === slots.length, 'an event is lost');
+  const greatestMib = (column: string): number => Math.max(...slots.map((slot) => Number(slot[column]))) / MIB;
+  const also = {
+    events,
+    'log MiB': greatestMib('written') - Number(slots[0]['written']) / MIB,
+    'slot limit MiB': limitMib,
+    'most retained MiB': greatestMib('retained'),
+    'most unconfirmed MiB': greatestMib('unconfirmed'),
+    'other topic read ms': median(readsMs),
+    'slowest read ms': Math.max(...readsMs),
+    'peak MiB': residentBytes(node.pid, 'VmHWM') / MIB,
+  };
+  return { value: rows / (copyMs / 1000), also: { seconds: copyMs / 1000, ...also } };
+};
+
 const CASES: Readonly<Record<string, Case>> = {
   copy: { unit: 'rows/CPU s', isFresh: true, run: (node) => node.perCpuSecond(node.copy) },
+  'copy under load': { unit: 'rows/s', isFresh: true, run: copyUnderLoad },
   backlog: {
     unit: 'changes/CPU s',
     run: async (node, bank, seconds) => {
@@ -242,7 +296,7 @@ export const postgres: Benchmark = {
   summary:
     "a node that follows pgbench's tables with an aggregate: its first copy, its changes, reads after a commit, and its memory",
   cases: Object.keys(CASES),
-  onRequest: Object.keys(CASES).filter((name) => name.startsWith('memory')),
+  onRequest: Object.keys(CASES).filter((name) => name.startsWith('memory') || name === 'copy under load'),
   peers: ['postgres', RELEASE.version],
   alone: Object.keys(CASES).filter((name) => name !== 'pgbench' && name !== 'grouped'),
   ours,

@@ -246,14 +246,14 @@ class MemorySession implements SourceSession, Backend {
         value: textOf(topic, (column) => row[column]),
       }));
       let isClosed = false;
-      const next = (): typeof rows => {
+      const fetch = (): typeof rows => {
         if (isClosed) throw failure('the snapshot is closed');
         check();
         return rows.splice(0, database.slowFetchMsMax > 0 ? 1 : database.rowsPerFetch);
       };
       return {
         position: database.end,
-        next: () => delay().then(() => this.ask(next)),
+        next: () => delay().then(() => this.ask(fetch)),
         close: () => (isClosed = true),
       };
     });
