@@ -1,6 +1,7 @@
 /**
- * Mixes random writes, migrations, maintenance of partitions and kills on a real server, and compares each default read with SQL. A seed
- * fixes the statements and the faults, but not their timing. `TIDELINE_TEST_POSTGRES_SEEDS=100-199` runs other seeds.
+ * Mixes random writes, migrations, maintenance of partitions and kills on a real server whose slots have a limit, and compares each default
+ * read with SQL. A seed fixes the statements and the faults, but not their timing.
+ * `TIDELINE_TEST_POSTGRES_SEEDS=100-199` runs other seeds.
  */
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,12 +10,14 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import pg from 'pg';
 import { SeededRng } from '#kernel';
 import { TIDELINE } from '../../support/command-line.js';
+import { Forwarder } from '../../support/forwarder.js';
 import { hasPostgres, startPostgres, type PostgresServer } from '../../support/postgres-server.js';
 import { startNodeProcess, type NodeProcess } from '../../support/test-process.js';
 import { untilTrue } from '../../support/until-true.js';
-import { argsOf, recordsOf } from '../backup/shop.js';
+import { argsOf, recordsOf, rest } from '../backup/shop.js';
 import { gapsOf } from './bank.js';
 import { OUTBOX, QUERIES, RandomWork, TABLES, VIEWS } from './random-work.js';
+import { SLOT_LIMIT, writeBeyondLimit, writeWithinLimit } from './slot-limit.js';
 
 const [FIRST_SEED, LAST_SEED = FIRST_SEED] = (process.env['TIDELINE_TEST_POSTGRES_SEEDS'] ?? '1-2')
   .split('-')
@@ -27,13 +30,17 @@ const MISFITS = /^(23505|23514|42P01|42P07|42701|42703|42704|42710|42804|42809|2
 (hasPostgres('random work on PostgreSQL') ? describe : describe.skip)('default reads equal SQL', () => {
   let folder: string;
   let server: PostgresServer;
+  let forwarder: Forwarder;
   let client: pg.Client;
   let node: NodeProcess;
   let mails = 0;
+  /** The events that were written while the slot was being lost. */
+  const lostMails = new Set<number>();
 
   const connect = (): Promise<unknown> => (client = new pg.Client(server.url).on('error', () => undefined)).connect();
   const startNode = async (): Promise<void> => {
-    const given = { 'data-dir': join(folder, 'data'), views: join(folder, 'views.ts'), postgres: server.url };
+    const postgres = Object.assign(new URL(server.url), { port: forwarder.port }).href;
+    const given = { 'data-dir': join(folder, 'data'), views: join(folder, 'views.ts'), postgres };
     node = await startNodeProcess([TIDELINE, 'start', ...argsOf(given)]);
   };
 
@@ -48,7 +55,7 @@ const MISFITS = /^(23505|23514|42P01|42P07|42701|42703|42704|42710|42804|42809|2
   };
 
   /** Each fault surrounds some work. */
-  const FAULTS: Record<string, (work: () => Promise<void>) => Promise<unknown>> = {
+  const FAULTS: Record<string, (work: (only?: 'write') => Promise<void>, random: RandomWork) => Promise<unknown>> = {
     'killed node': async (work) => {
       await node.stop('SIGKILL');
       await work();
@@ -63,8 +70,38 @@ const MISFITS = /^(23505|23514|42P01|42P07|42701|42703|42704|42710|42804|42809|2
     'paused node': async (work) => {
       node.process.child.kill('SIGSTOP');
       // The paused node may be in a copy, whose lock the server would free only after half a minute.
-      await client.query('select pg_terminate_backend(active_pid) from pg_replication_slots where temporary');
+      await client.query(`select pg_terminate_backend(pid) from pg_stat_activity where backend_type = 'walsender'
+        and (backend_xmin is not null or pid in (select active_pid from pg_replication_slots where temporary))`);
       await work().finally(() => node.process.child.kill('SIGCONT'));
+    },
+    // The rows of a snapshot arrive only after the server has written more than the slot's limit, and has changed many of them.
+    'long copy': async (work, random) => {
+      await firstAnswerOf('mails');
+      forwarder.holdAfter('COPY (');
+      await client.query(`alter table ${random.pick(['orders', 'payments'])} alter n type bigint using n + 1`);
+      await firstAnswerOf('mails');
+      await untilTrue('the copy', async () => forwarder.held > 0);
+      for (const only of [random.pick([undefined, 'write'] as const), 'write'] as const) {
+        await work(only);
+        await writeWithinLimit(client);
+      }
+      expect(await firstAnswerOf('mails')).toEqual({ m: mails - 1 });
+      const isKilled = random.below(4) === 0;
+      if (isKilled) await node.stop('SIGKILL');
+      forwarder.release();
+      if (isKilled) await startNode();
+    },
+    'lost slot': async (work) => {
+      await firstAnswerOf('mails');
+      await node.stop('SIGKILL');
+      lostMails.add(mails);
+      await work();
+      await writeBeyondLimit(client);
+      await startNode();
+      await firstAnswerOf('mails');
+      await untilTrue('the gap', async () => (await gapsOf(node.basePort)).includes('mails'));
+      await rest(node.basePort, 'POST', '/topics/mails/intake/accept-gap');
+      await untilTrue('the end of the gap', async () => (await gapsOf(node.basePort)).length === 0);
     },
     'ended connections': async (work) => {
       await client.query(
@@ -78,7 +115,8 @@ const MISFITS = /^(23505|23514|42P01|42P07|42701|42703|42704|42710|42804|42809|2
     folder = mkdtempSync(join(tmpdir(), 'tideline-work-'));
     symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
     writeFileSync(join(folder, 'views.ts'), VIEWS);
-    server = await startPostgres({ settings: { timezone: 'UTC' } });
+    server = await startPostgres({ settings: { timezone: 'UTC', max_slot_wal_keep_size: SLOT_LIMIT } });
+    forwarder = await Forwarder.start(server.port);
     await connect();
     await client.query(`${OUTBOX}; ${TABLES}`);
     await startNode();
@@ -88,6 +126,7 @@ const MISFITS = /^(23505|23514|42P01|42P07|42701|42703|42704|42710|42804|42809|2
   afterAll(async () => {
     await node?.stop('SIGKILL');
     await client?.end();
+    forwarder?.close();
     await server?.stop();
     rmSync(folder, { recursive: true });
   });
@@ -101,10 +140,10 @@ const MISFITS = /^(23505|23514|42P01|42P07|42701|42703|42704|42710|42804|42809|2
         (error: pg.DatabaseError) =>
           MISFITS.test(error.code ?? '') || Promise.reject(new Error(`${sql}: ${error.message}`)),
       );
-    const work = async (): Promise<void> => {
+    const work = async (only?: 'write'): Promise<void> => {
       for (let left = 1 + random.below(10); left > 0; left--) {
         const kind = random.pick(['write', 'write', 'write', 'write', 'migration', 'maintenance'] as const);
-        await run(random[kind]());
+        await run(random[only ?? kind]());
         // A concurrent reader makes the node inspect the tables in the midst of the work.
         if (random.below(4) === 0)
           fetch(`${node.url}/v1/views/totals/entries`)
@@ -115,13 +154,18 @@ const MISFITS = /^(23505|23514|42P01|42P07|42701|42703|42704|42710|42804|42809|2
       await client.query(`insert into outbox values (default, 'm', 'sent', '${mails++}'); delete from outbox`);
     };
     await client.query(TABLES);
-    const [killStep, crashStep] = [random.below(STEPS), random.below(2 * STEPS)];
+    // These faults take seconds, so a seed has each at most once. Only a step below STEPS comes.
+    const heavy = new Map([
+      [random.below(2 * STEPS), 'crashed server'],
+      [random.below(STEPS), random.pick(['killed node', 'killed node', 'lost slot'])],
+      [random.below(STEPS), 'long copy'],
+    ]);
     for (let step = 0; step < STEPS; step++) {
       const light = random.pick(['paused node', 'ended connections', 'none', 'none', 'none']);
-      const fault = step === killStep ? 'killed node' : step === crashStep ? 'crashed server' : light;
+      const fault = heavy.get(step) ?? light;
       await work();
       done.push(`-- fault: ${fault}`);
-      await FAULTS[fault]?.(work);
+      await FAULTS[fault]?.(work, random);
       const answers = await Promise.all(Object.keys(QUERIES).map(firstAnswerOf));
       for (const [i, [view, sql]] of Object.entries(QUERIES).entries()) {
         const { rows } = await client.query(
@@ -136,9 +180,9 @@ const MISFITS = /^(23505|23514|42P01|42P07|42701|42703|42704|42710|42804|42809|2
       done.length = 0;
     }
     await firstAnswerOf('mails');
-    expect((await recordsOf(node.basePort, 'mails')).map(({ value }) => Number(value))).toEqual([
-      ...Array(mails).keys(),
-    ]);
+    expect((await recordsOf(node.basePort, 'mails')).map(({ value }) => Number(value))).toEqual(
+      [...Array(mails).keys()].filter((n) => !lostMails.has(n)),
+    );
     expect(await gapsOf(node.basePort)).toEqual([]);
   });
 });
