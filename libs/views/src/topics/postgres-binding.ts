@@ -23,10 +23,24 @@ import { isOrdinaryFunction } from './upgrade.js';
  * | `bytea` | Base64 |
  * | the rest | PostgreSQL's text, with ISO dates and intervals |
  *
+ * The dry run tries values of each column's type on its field, and warns of these mistakes among others:
+ *
+ * | column and field | what goes wrong | declare instead |
+ * |---|---|---|
+ * | a nullable `int` as `z.int()` | Rows with null do not fit. | `z.int().nullable()` |
+ * | a nullable time as `z.coerce.date()` | Null becomes 1970. | `z.coerce.date().nullable()` |
+ * | an enum with a label that `z.enum` lacks | Rows with that label do not fit. | the new label, before the migration adds it, or an enum that takes any label, as `tideline declare` prints it |
+ * | `numeric(18, 2)` as `z.number()` | A number keeps 15 digits, so rows with longer amounts do not fit. | `z.string()`, if you have such amounts |
+ * | `char(6)` as `z.string()` | The field has `en` with four spaces, so it differs from `'en'`. | `z.string().overwrite((text) => text.replace(/ +$/, ''))` |
+ *
  * `columns` names the column of a field, unless that has the field's name or that name in snake case. A validator without JSON Schema needs every field in `columns`.
  * A link table, whose key says everything, can be followed or filled with a schema without fields, such as `z.object({})`.
  *
- * `where` and `keys` go with `table`. When either changes, the node copies the table again.
+ * A unique index serves as the key if its columns are `NOT NULL` and PostgreSQL logs them, by `REPLICA IDENTITY USING INDEX` or `FULL`. A
+ * partitioned table needs a primary key, because a new partition inherits no replica identity. A deferrable key does not serve, because two
+ * rows can share it within a transaction.
+ *
+ * `where` and `keys` go with `table`. When either changes, the node takes a new table snapshot, and deletes the former keys.
  *
  * `where: (row) => row.region === 'eu'` follows a part of the table. The node calls it with the schema's output for each row, and deletes the
  * entry of a row that stops matching. A topic that is not bound, as in a test without a database, keeps all that is written to it.
@@ -35,17 +49,24 @@ import { isOrdinaryFunction } from './upgrade.js';
  * - The filter must depend only on the row and on constants. If it reads the clock or `Math.random`, returns a promise or does not return,
  *   the topic stops. "The last 30 days" cannot work, because PostgreSQL sends no change when a row grows old. Use `during` in a view for that.
  * - The filter counts as changed when its text changes, a constant or function that it uses, or a conversion in the schema. If the node
- *   cannot read such a value, as with an object that has private fields, it copies the table after every restart.
+ *   cannot read such a value, as with an object that has private fields, it takes a table snapshot after every restart.
+ * - A filter that has stopped its topic does so until the node restarts. An endless one first holds up the node for five seconds.
+ * - PostgreSQL leaves unchanged large values, from about 2 kB on, out of an update. If the topic lacks that row, the node reads it from the
+ *   table, and all followed topics wait for that. It takes a table snapshot if a lock blocks that query for ten seconds.
+ *   `REPLICA IDENTITY FULL` avoids those queries.
  *
  * `keys: 'fields'` gives each part of the key the form that a field of that column has, so that a join by a foreign key finds its row. A time
  * is then in ISO form, `bytea` in Base64, a boolean `true` or `false`, and `citext` in lower case. The `numeric` 7.50 is `7.5`, unless the
  * topic declares that column as a text field. With the default, `'text'`, each part is PostgreSQL's text.
+ * So declare a `numeric` that you join by as a number, or as a string in both topics, and join by the `toLowerCase()` of a `citext`.
  *
  * `timeZone: 'America/New_York'` names the zone in which the table's `timestamp` columns are written, also those of arrays and domains.
  * TypeORM and `pg` write the local time of their process, and Prisma writes UTC. A topic gets the moments in UTC, also in the keys of
  * `keys: 'fields'`, so topics that you join by such a column need the same zone. A table of `into` gets the zone's local times. When the zone
  * changes, the node reads or fills the table again, except that `'UTC'` is the same as no zone.
  *
+ * - `DEFAULT now()` writes in the zone of the database's session. If that is not the process's zone, the table has times of both zones,
+ *   and only `timestamptz` mends that.
  * - A time that the clocks show twice is the earlier moment, as `pg` reads it. PostgreSQL's `AT TIME ZONE` takes the later one.
  *   Only `timestamptz` can tell the two apart.
  * - A time that the clocks skip, such as 02:30, is the same moment as 03:30. Its text has a seventh decimal place, so their keys differ.
