@@ -72,21 +72,21 @@ const startFollower = async ({ directory, release }: BenchmarkSettings, bank: Ba
         .view(balances)
         .find({ limit: 1000 })
         .catch((error: unknown) => {
-          if (!isTidelineError(error) || !error.retriable) throw error;
+          if (isStopped || !isTidelineError(error) || !error.retriable) throw error;
         });
       if (found) return found.entries.reduce((all, { value }) => all + value.accounts, 0);
       await sleep(50);
     }
   };
+  const reveal = (): Promise<unknown> => bank.sql.query('ALTER TABLE hidden_accounts RENAME TO pgbench_accounts');
+  let isStopped = false;
   return {
     cluster,
     client,
     pid,
     caughtUp,
-    copy: async (): Promise<number> => {
-      await bank.sql.query('ALTER TABLE hidden_accounts RENAME TO pgbench_accounts');
-      return caughtUp();
-    },
+    reveal,
+    copy: (): Promise<number> => reveal().then(caughtUp),
     /** Returns the operations of the work for each second of the node's CPU time. */
     perCpuSecond: async (work: () => Promise<number>): Promise<Sample> => {
       const [before, beganMs] = [cpuSeconds(pid), performance.now()];
@@ -105,6 +105,7 @@ const startFollower = async ({ directory, release }: BenchmarkSettings, bank: Ba
       return { value: (residentBytes(pid, 'VmHWM') - before - views) / MIB, also: { 'views MiB': views / MIB } };
     },
     stop: async (): Promise<void> => {
+      isStopped = true;
       await client.close();
       await cluster.stop();
       await bank.sql.query('SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT temporary');
@@ -140,8 +141,6 @@ const copyUnderLoad = async (node: Follower, { sql, pgbench, rows }: Bank): Prom
   const readsMs: number[] = [];
   let isCopied = false;
   const load = async (): Promise<void> => {
-    // The table gets its name back on this connection, and pgbench must come after that.
-    await sql.query('SELECT');
     while (!isCopied) await pgbench('-R', String(RATE_BESIDE_READS), '-T', '2');
   };
   const watch = async (): Promise<void> => {
@@ -153,7 +152,9 @@ const copyUnderLoad = async (node: Follower, { sql, pgbench, rows }: Bank): Prom
       readsMs.push(await timed(() => node.client.topic(tellers).get('1')));
     }
   };
-  const copied = timed(node.copy).finally(() => (isCopied = true));
+  await node.client.topic(tellers).get('1');
+  await node.reveal();
+  const copied = timed(node.caughtUp).finally(() => (isCopied = true));
   const [copyMs] = await Promise.all([copied, load(), watch()]);
   const { entries } = await node.client.view(balances).find({ limit: 1000 });
   const theirs = (await sql.query(GROUP_BY)).rows.map(({ bid, accounts, balance }) => `${bid} ${accounts} ${balance}`);

@@ -7,6 +7,9 @@ import type { IntakeState } from './intake-state.js';
 import { AWAITS_ROW } from './row-admission.js';
 import type { RunTopic } from './run-topic.js';
 
+/** The stream, and with it each default read of the other topics, waits for a step of the copy. So a step has at most this many rows. */
+const STEP_ROWS_MAX = 2_000;
+
 /** The run that a copy belongs to. */
 export interface TableCopyRun {
   readonly state: IntakeState;
@@ -108,15 +111,16 @@ export class TableCopy {
   private async putRows(snapshot: TableSnapshot, keys: CopiedKeys): Promise<void> {
     await this.run.caughtUp();
     for (let page = await snapshot.next(); page.length > 0; page = await snapshot.next()) {
-      await this.putPage(page, keys);
+      for (let from = 0; from < page.length; from += STEP_ROWS_MAX)
+        await this.putPart(page.slice(from, from + STEP_ROWS_MAX), keys);
       this.rowsRead += page.length;
     }
   }
 
-  private async putPage(page: readonly SourceRow[], keys: CopiedKeys): Promise<void> {
+  private async putPart(part: readonly SourceRow[], keys: CopiedKeys): Promise<void> {
     const { target, admission } = this.topic;
     const rows: { readonly key: string; readonly text: string; readonly record: RecordInput }[] = [];
-    for (const { key, value } of page) {
+    for (const { key, value } of part) {
       if (this.failure !== null) throw this.failure;
       if (keys.isStreamed(key)) continue;
       const record = admission!.recordOf(key, value, 0);
