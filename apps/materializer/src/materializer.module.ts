@@ -258,7 +258,7 @@ export class MaterializerModule {
           provide: ViewHealth,
           inject: [ViewHost, CATALOG, COMMAND_LOG],
           useFactory: (host: ViewHost, catalog: Catalog, ports: LogPorts) =>
-            new ViewHealth(host.hosted, host.derived, host.streams, host.memory, catalog, ports, machine),
+            new ViewHealth(host, catalog, ports, machine),
         },
         { provide: DeclaredTopics, useValue: declared },
         {

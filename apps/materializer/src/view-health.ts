@@ -2,25 +2,31 @@ import { Logger } from '@nestjs/common';
 import type { Catalog } from '#catalog';
 import { takeoverCheck } from '#cluster';
 import type { LogPorts } from '#command-log';
-import { toTidelineError, shownViewOf, type ProblemCode } from '#kernel';
+import { toTidelineError, shownViewOf, withheld, type ProblemCode } from '#kernel';
 import { FaultJudge, sharedCheck, type CheckResult, type Fault, type HealthRegistry, type Machine } from '#platform';
-import type { PartitionHealth } from '#views';
+import type { PartitionHealth, ProjectionDescription } from '#views';
 import type { NodeProblem } from '#wire';
 import type { ArchiveCopy } from './archive/archive-copy.js';
 import { buildObstacleOf, firstBuildsOf } from './derived/derived-builds.js';
+import { derivedSuspectsOf } from './derived/derived-suspects.js';
 import type { DerivedViews } from './derived/derived-views.js';
+import type { Intake } from './intake/intake.js';
+import { lagProblems } from './lag-problems.js';
+import { LagWatch } from './lag-watch.js';
 import type { HostedViews } from './partition/hosted-views.js';
+import { LAG_RECORDS_MAX, type LagSuspect } from './partition/lag-suspect.js';
+import { logSuspectsOf } from './reads/log-suspects.js';
 import { LeftOutLog, leftOutOf, leftOutProblem } from './left-out-rows.js';
 import type { MemoryBudget } from './memory/memory-budget.js';
 import { misplacedKeyProblems } from './misplaced-keys.js';
 import { StreamProblemLog, streamProblems } from './stream-problems.js';
 import type { HostedStreams } from './streams/hosted-streams.js';
 
-/** A view this far behind its log, in records, is a problem. */
-const LAG_RECORDS_MAX = 100_000;
+/** The other nodes need this many seconds to report that they are far behind too. */
+const SHARED_LAG_LOOKS = 3;
 /** The catalog is asked this often, and has failed if an answer takes longer. */
 const PING_EVERY_MS = 2_000;
-const LOG_EVERY_MS = 1_000;
+const LOOK_EVERY_MS = 1_000;
 
 const healthText = ({ view, partition, restoring, problem }: PartitionHealth): string => {
   if (problem !== null) return problem;
@@ -33,6 +39,15 @@ const copyText = ({ source: { view, partition }, copied, problem }: ArchiveCopy)
   return problem === null ? `${lacks}; ${copied} are copied` : `${lacks}, and does not get them: ${problem}`;
 };
 
+/** The part of ViewHost whose health is judged. */
+export interface JudgedHost {
+  readonly hosted: HostedViews;
+  readonly derived: DerivedViews;
+  readonly streams: Pick<HostedStreams, 'writers'>;
+  readonly memory: MemoryBudget;
+  readonly intake: Pick<Intake, 'suspects'> | null;
+}
+
 /**
  * The health checks of the views and their catalog, and the problems that the node reports to the cluster. Views are deterministic and a
  * database may be shared, so their faults take no node out of service. A node waits for its views only at its start.
@@ -44,17 +59,20 @@ export class ViewHealth {
   private cancelPing: () => void = () => undefined;
   private readonly leftOutLog: LeftOutLog;
   private readonly streamLog: StreamProblemLog;
-  private cancelLog: () => void = () => undefined;
+  private cancelLook: () => void = () => undefined;
+  private readonly views: HostedViews;
+  private readonly lagWatch: LagWatch;
+  /** The number of looks in a row that have found a view far behind its log. */
+  private farLooks = 0;
 
   constructor(
-    private readonly views: HostedViews,
-    private readonly derived: DerivedViews,
-    private readonly streams: Pick<HostedStreams, 'writers'>,
-    private readonly memory: MemoryBudget,
+    private readonly host: JudgedHost,
     private readonly catalog: Catalog,
     private readonly ports: LogPorts,
     private readonly machine: Machine,
   ) {
+    this.views = host.hosted;
+    this.lagWatch = new LagWatch(machine.clock, this);
     this.judge = new FaultJudge(machine.clock, 0);
     this.leftOutLog = new LeftOutLog(machine.clock, (line) => new Logger('Views').warn(line));
     this.streamLog = new StreamProblemLog(machine.clock, (line) => new Logger('Views').warn(line));
@@ -75,7 +93,7 @@ export class ViewHealth {
       health.register('replicas', () => takeoverCheck(beats, cluster.describe().nodes));
     beats?.problemSources.add(() => this.problems.filter((each) => !this.awaitsTopic(each, isDue)));
     this.ping();
-    this.logProblems();
+    this.look();
   }
 
   /** The status keeps a node's problems until its next report, so it would name this one when the view already answers. */
@@ -87,15 +105,28 @@ export class ViewHealth {
     return [...sources, ...targets].some((name) => name !== undefined && isDue(name));
   }
 
-  private logProblems(): void {
-    this.cancelLog = this.machine.scheduler.after(LOG_EVERY_MS, () => this.logProblems());
-    this.leftOutLog.note(leftOutOf(this.views));
-    this.streamLog.note(this.streamProblems);
+  get suspects(): LagSuspect[] {
+    const { derived, intake } = this.host;
+    return [...(intake?.suspects ?? []), ...logSuspectsOf(this.views), ...derivedSuspectsOf(derived)];
+  }
+
+  private look(): void {
+    const { views, streamProblems: ofStreams } = this;
+    this.cancelLook = this.machine.scheduler.after(LOOK_EVERY_MS, () => this.look());
+    this.lagWatch.look();
+    this.farLooks = (views.lagRecords ?? 0) > LAG_RECORDS_MAX ? this.farLooks + 1 : 0;
+    this.leftOutLog.note(leftOutOf(views));
+    const failing = this.lagWatch.lags.filter(({ failingMs }) => failingMs !== null);
+    const lags = failing.length === 0 ? [] : lagProblems(failing, this.described, [...views.problems, ...ofStreams]);
+    this.streamLog.note([...ofStreams, ...lags.map((lag) => ({ ...lag, detail: withheld(lag.detail) }))]);
+  }
+
+  private get described(): ProjectionDescription[] {
+    return this.views.reports().map(({ description }) => description);
   }
 
   private get streamProblems(): NodeProblem[] {
-    const described = this.views.reports().map(({ description }) => description);
-    return streamProblems(described, this.streams.writers);
+    return streamProblems(this.described, this.host.streams.writers);
   }
 
   private checkLag(): CheckResult {
@@ -109,7 +140,8 @@ export class ViewHealth {
     }
     const detail = `${lag} records behind`;
     if (lag <= LAG_RECORDS_MAX) return builds === null ? judge.passed(detail) : judge.failed({ ...builds, progress });
-    const isOwn = this.ports.beats?.isAloneWith('view-lag') === true;
+    // The node may have been alone with the code for another reason, such as the lag of its intake.
+    const isOwn = this.farLooks >= SHARED_LAG_LOOKS && this.ports.beats?.isAloneWith('view-lag') === true;
     return judge.failed({ detail, isOwn, progress });
   }
 
@@ -142,9 +174,10 @@ export class ViewHealth {
   private get problems(): NodeProblem[] {
     const { catalogError, views } = this;
     const of = (code: ProblemCode, detail: string): NodeProblem[] => [{ code, view: '', detail }];
-    const { heapProblem } = this.memory;
+    const { heapProblem } = this.host.memory;
     const [archiveFault] = this.archiveFaults;
-    const isLagging = (views.lagRecords ?? 0) > LAG_RECORDS_MAX;
+    const { lags } = this.lagWatch;
+    const ofStreams = this.streamProblems;
     const ofViews = views.problems;
     const halted = new Set(ofViews.flatMap(({ code, view }) => (code === 'view-halted' ? view : [])));
     return [
@@ -153,12 +186,12 @@ export class ViewHealth {
         : archiveFault !== undefined
           ? of('archive-failing', archiveFault)
           : []),
-      ...(isLagging ? of('view-lag', `a view is more than ${LAG_RECORDS_MAX} records behind its log`) : []),
+      ...(lags.length === 0 ? [] : lagProblems(lags, this.described, [...ofViews, ...ofStreams])),
       ...(heapProblem === null ? [] : of('memory-full', heapProblem)),
       ...ofViews,
       ...leftOutOf(views).map((leftOut) => leftOutProblem(leftOut, halted.has(leftOut.view))),
-      ...this.streamProblems,
-      ...this.derived.waitProblems,
+      ...ofStreams,
+      ...this.host.derived.waitProblems,
       ...misplacedKeyProblems(views),
     ];
   }
@@ -182,6 +215,6 @@ export class ViewHealth {
 
   close(): void {
     this.cancelPing();
-    this.cancelLog();
+    this.cancelLook();
   }
 }

@@ -23,3 +23,4 @@ export { MEMORY_USED_MAX, ViewMemory, isDiskNearlyFull, mostToFree } from './roo
 export { successionRecords } from './succession.js';
 export { takeoverCheck } from './takeover.js';
 export { recordOfTopic, type TopicSpec } from './topics.js';
+export { VIEW_STOPS } from './node-problems.js';

@@ -15,13 +15,19 @@ export const ownProblemsOf = (beat: Beat, beats: ReadonlyMap<NodeId, Beat>): str
 };
 
 /** The codes that say why a view does not go on. */
-const STOPS = new Set(['view-halted', 'view-rejected', 'view-stalled', 'view-unbuildable', 'view-waiting']);
+export const VIEW_STOPS: ReadonlySet<string> = new Set([
+  'view-halted',
+  'view-rejected',
+  'view-stalled',
+  'view-unbuildable',
+  'view-waiting',
+]);
 
 /** One problem for all nodes that report the same code for the same view, in the words of the first. One that another explains is left out. */
 export const reportedProblems = (beats: ReadonlyMap<NodeId, Beat>): ClusterStatus['problems'] => {
   const found = new Map<string, { readonly code: ProblemCode; readonly detail: string; readonly nodes: Set<NodeId> }>();
   const all = [...beats.values()].flatMap(({ problems = [] }) => problems);
-  const stopped = new Set(all.filter(({ code }) => STOPS.has(code)).map(({ view }) => view));
+  const stopped = new Set(all.filter(({ code }) => VIEW_STOPS.has(code)).map(({ view }) => view));
   for (const [id, { problems = [] }] of [...beats].toSorted(([a], [b]) => a - b)) {
     for (const { code, view, detail, causes = [] } of problems) {
       if (causes.some((cause) => stopped.has(cause))) continue;

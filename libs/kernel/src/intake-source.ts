@@ -171,6 +171,8 @@ export interface SourceFigures {
   readonly retainedBytes: number | null;
   /** Dangers to the source, as problems of the cluster's status. */
   readonly warnings: readonly ClusterProblem[];
+  /** Why the source has not sent all its changes, with the remedy. It is absent or null if no cause is known. */
+  readonly obstacle?: string | null;
 }
 
 /** One attempt to follow the source. Every call rejects with a TidelineError that has no secret. */

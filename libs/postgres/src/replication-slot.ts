@@ -15,8 +15,22 @@ const HOLDERS = `
 
 const FIGURES = `
   select pg_current_wal_flush_lsn() as end, pg_current_wal_lsn() - restart_lsn retained, safe_wal_size,
-    current_setting('max_slot_wal_keep_size') keep_size
-  from (values (0)) one left join pg_replication_slots on slot_name = $1`;
+    current_setting('max_slot_wal_keep_size') keep_size, active_pid, wait_event_type, wait_event,
+    case when wait_event_type = 'Lock' then array_to_string(pg_blocking_pids(pid), ', ') end blockers
+  from (values (0)) one left join pg_replication_slots on slot_name = $1 left join pg_stat_activity on pid = active_pid`;
+
+/** The slots of `synchronized_standby_slots` that lack a part of the log. */
+const AWAITED_STANDBYS = `
+  select name, case
+      when slot_name is null then 'does not exist'
+      when slot_type <> 'physical' then 'is not physical'
+      when invalidation_reason is not null then 'is lost'
+      when not active then 'has no standby connected'
+      else 'lags' end state
+  from regexp_split_to_table(lower(current_setting('synchronized_standby_slots')), '[\\s",]+') name
+    left join pg_replication_slots on slot_name = name
+  where name <> '' and (slot_type = 'physical' and restart_lsn >= pg_current_wal_flush_lsn()) is not true
+  order by active nulls first, restart_lsn`;
 
 const foreign = (slot: string, whose: string, further = ''): TidelineError =>
   new TidelineError('not-ready', `the slot ${slot} ${whose}. Give this cluster its own with --postgres-slot${further}`);
@@ -75,12 +89,32 @@ export class ReplicationSlot {
   }
 
   async figures(): Promise<SourceFigures> {
-    const [{ end, retained, safe_wal_size: safe, keep_size: limit }] = await this.connection.rows(FIGURES, [this.name]);
+    const [{ end, retained, safe_wal_size: safe, keep_size: limit, ...sender }] = await this.connection.rows(FIGURES, [
+      this.name,
+    ]);
     const retainedBytes = retained === null ? null : Math.max(0, Number(retained));
     const isLarge = (retainedBytes ?? 0) > (safe === null ? LARGE_BYTES : Math.max(Number(safe), 64 * 1024 ** 2));
     const large = `the slot ${this.name} keeps ${roughByteSize(retainedBytes ?? 0)} of PostgreSQL's log${safe === null ? '' : `, and is lost above ${limit}`}`;
-    const detail = `${large}: the intake is behind or copies a table, or a transaction has been open for long`;
-    return { end: lsnOf(end!), retainedBytes, warnings: isLarge ? [{ code: 'slot-large', detail }] : [] };
+    const detail = `${large}: the intake is behind, or a transaction has been open for long`;
+    const obstacle = await this.obstacleOf(sender);
+    return { end: lsnOf(end!), retainedBytes, warnings: isLarge ? [{ code: 'slot-large', detail }] : [], obstacle };
+  }
+
+  /** Says what keeps the server's process of the stream from sending the rest of the log. */
+  private async obstacleOf(sender: Readonly<Record<string, string | null>>): Promise<string | null> {
+    const { active_pid: pid, wait_event: event, wait_event_type: eventType, blockers } = sender;
+    if (event === 'WaitForStandbyConfirmation') {
+      const slots = (await this.connection.rows(AWAITED_STANDBYS)).map(({ name, state }) => `slot ${name} ${state}`);
+      return (
+        `PostgreSQL sends no change before the standbys of synchronized_standby_slots have it${slots.length > 0 ? `, and ${slots.join(', and ')}` : ''}. ` +
+        "Let the standby catch up, or take its slot out of that setting and reload the server's configuration"
+      );
+    }
+    const process = `PostgreSQL's process ${pid}, which sends the changes,`;
+    if (eventType === 'Lock') return `${process} waits for a lock of process ${blockers}. End that transaction`;
+    if (event === 'WalSenderWriteData') return 'PostgreSQL sends the changes faster than this node appends them';
+    const isReading = pid !== null && (eventType === null || eventType === 'IO');
+    return isReading ? `${process} is busy with the server's log, as after a large transaction` : null;
   }
 
   /** `pg_terminate_backend` with a timeout looks only ten times a second, and the backends of a run that has just ended are gone sooner. */

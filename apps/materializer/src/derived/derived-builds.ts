@@ -9,7 +9,7 @@ import { HERE } from './source-hosts.js';
 
 /* The derived views that do not answer on this host yet, as the node's readiness and the leader of the metadata need to know them. */
 
-const derivedAmong = ({ declared }: HostedViews): DerivedVersions[] =>
+export const derivedAmong = ({ declared }: HostedViews): DerivedVersions[] =>
   [...declared.values()].filter((view) => view instanceof DerivedVersions);
 
 /** Says what a build waits for. It is empty while the build makes progress. */

@@ -14,7 +14,7 @@ export const sumOf = <Item>(items: readonly Item[], pick: (item: Item) => number
   items.reduce((sum, item) => sum + pick(item), 0);
 
 /** A live view also lags by the changes that it has applied, and holds back until their transactions are whole. */
-const lagOf = (view: RunningView | null, feeds: readonly SourceReader[] = view?.feeds ?? []): number =>
+export const lagOf = (view: RunningView | null, feeds: readonly SourceReader[] = view?.feeds ?? []): number =>
   sumOf(feeds, ({ commitOffset, input }) =>
     Math.max(0, commitOffset - (view?.isLive ? input.publishedOffset : input.offset)),
   );

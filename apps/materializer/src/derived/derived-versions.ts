@@ -10,7 +10,7 @@ import {
   logTimeNow,
   type Clock,
 } from '#kernel';
-import { assertPlacement, placementOf } from '#view-reads';
+import { HELD_LAG_MS, assertPlacement, placementOf } from '#view-reads';
 import {
   haltOf,
   lastingRefusal,
@@ -61,6 +61,8 @@ export class DerivedVersions implements ServedView {
   halt: { readonly id: string; readonly placement: Placement; readonly reason: string } | null = null;
   /** Whether the view was ever built again after it had halted or served. */
   wasResumed = false;
+  /** Whether the last default read has failed. Its cause may be on another host. */
+  hasFailedRead = false;
   newest: RunningView | null = null;
   /** Serves until `newest` is live. */
   older: RunningView | null = null;
@@ -289,11 +291,24 @@ export class DerivedVersions implements ServedView {
   read<T>(given: ReadRequest, answer: (partition: ReadablePartition, view: RunningView) => T): Promise<T> {
     const request = this.bound.requestFor(given);
     const askedMs = this.host.clock.monotonicMs();
+    const isDefault = request.at?.maxLagMs === 0 && request.ignoresHalt !== true;
     const noted: typeof answer = (partition, view) => {
-      if (request.at?.maxLagMs === 0 && request.ignoresHalt !== true) this.bound.note(askedMs);
+      if (isDefault) this.bound.note(askedMs);
+      if (isDefault) this.hasFailedRead = false;
       return answer(partition, view);
     };
-    return this.host.upstream.after(this, request, (timeoutMs) => this.whenFresh({ ...request, timeoutMs }, noted));
+    const read = this.host.upstream.after(this, request, (timeoutMs) =>
+      this.whenFresh({ ...request, timeoutMs }, noted),
+    );
+    if (isDefault) read.catch(() => (this.hasFailedRead = true));
+    return read;
+  }
+
+  /** Waits for all that a default read waits for, but for the intakes. */
+  async probe(partition: number, timeoutMs: number): Promise<void> {
+    await this.host.upstream.probe(this.name, this.plans, timeoutMs);
+    await this.whenFresh({ partition, at: { ...STALE, maxLagMs: HELD_LAG_MS }, timeoutMs }, () => undefined);
+    this.hasFailedRead = false;
   }
 
   private whenFresh<T>(request: ReadRequest, read: (partition: ReadablePartition, view: RunningView) => T): Promise<T> {

@@ -30,6 +30,8 @@ export interface LocalWriters extends Pick<IntakeCalls, 'drainIntake'> {
 /** One drain of all writers before a view. Each topic is drained once. */
 interface Run {
   deadlineMs: number;
+  /** A probe leaves the intakes out, since each is probed by the node that runs it. */
+  readonly isProbe?: true;
   readonly topics: Map<string, Promise<unknown>>;
   /** The intake's report for each drained topic that lacks rows of its table. */
   readonly lacks: Map<string, string>;
@@ -58,8 +60,7 @@ export class Upstream {
     read: (timeoutMs: number) => Promise<T>,
   ): Promise<T> {
     if (at?.maxLagMs !== 0 || ignoresHalt) return read(timeoutMs);
-    const topics = plans.flatMap(({ sources }) => sources.map(topicOfSource));
-    topics.push(...this.local.writers.topicsOfStatesIn(name));
+    const topics = this.topicsBefore(name, plans);
     if (topics.every((topic) => this.writersOf(topic).length === 0 && !this.isBound(topic))) return read(timeoutMs);
     const deadlineMs = this.parts.clock.monotonicMs() + timeoutMs;
     const answer = this.drainAll(topics, timeoutMs).then(
@@ -74,6 +75,18 @@ export class Upstream {
       },
     );
     return this.priority.during(answer);
+  }
+
+  /** Resolves when the streams and publishers before a view have appended what a default read of it would wait for. */
+  async probe(name: string, plans: readonly DerivedPlan[], timeoutMs: number): Promise<void> {
+    const deadlineMs = this.parts.clock.monotonicMs() + timeoutMs;
+    const run: Run = { deadlineMs, isProbe: true, topics: new Map(), lacks: new Map() };
+    await Promise.all(this.topicsBefore(name, plans).map((topic) => this.drainTopic(topic, run)));
+  }
+
+  private topicsBefore(name: string, plans: readonly DerivedPlan[]): string[] {
+    const topics = plans.flatMap(({ sources }) => sources.map(topicOfSource));
+    return [...topics, ...this.local.writers.topicsOfStatesIn(name)];
   }
 
   /** Resolves when these topics have the records that follow from every write which was acknowledged before the call. */
@@ -120,6 +133,7 @@ export class Upstream {
   }
 
   private async drainIntake(topic: string, run: Run): Promise<void> {
+    if (run.isProbe) return;
     const { lack } = await this.local.drainIntake({ topic, timeoutMs: this.leftMs(run), isForwarded: false });
     if (lack !== undefined) run.lacks.set(topic, lack.reason);
   }

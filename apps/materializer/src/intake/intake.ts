@@ -17,6 +17,7 @@ import { intakeServiceV1, type RequestCall } from '#wire';
 import type { IntakeChangeRequest, IntakeDrainAnswer, IntakeDrainRequest, IntakeFollowRequest } from '#wire';
 import type { IntakeStatus, IntakeTimeAnswer, IntakeTimeRequest, NodeProblem } from '#wire';
 import { Subscription, combineLatest } from 'rxjs';
+import type { LagSuspect } from '../partition/lag-suspect.js';
 import { runnerOf } from './intake-runner.js';
 import { KafkaIntake, type KafkaIntakeOptions } from './kafka/kafka-intake.js';
 import { KafkaWrites } from './kafka/kafka-writes.js';
@@ -58,6 +59,8 @@ export class Intake {
   readonly kafkaWrites: KafkaWrites | undefined;
   private readonly postgres: PostgresIntake | null;
   private readonly subscription = new Subscription();
+  /** The topics whose last drain on this node has failed. */
+  private readonly undrained: Set<string> = new Set();
 
   constructor(
     private readonly parts: IntakeOptions & Omit<TopicRunParts, 'source'> & Pick<PostgresIntakeParts, 'views'>,
@@ -111,11 +114,31 @@ export class Intake {
     return [...stops, ...(this.postgres?.problems ?? []), ...(this.kafka?.problems ?? [])];
   }
 
+  /** The topics whose intakes this node runs, and that may lack changes. */
+  get suspects(): LagSuspect[] {
+    const description = this.parts.cluster.describe();
+    return description.topics.flatMap(({ name, intake }) => {
+      if (intake === undefined || runnerOf(description, runnerTopicOf(name, intake)) !== this.parts.node) return [];
+      const follower = intake === KAFKA_INTAKE ? this.kafka?.runningOf(name) : this.postgres?.followerOf(name);
+      if (follower === undefined) return [];
+      const { isBehind, isExplained, refusal } = follower.lag;
+      if (!isBehind && !this.undrained.has(name)) return [];
+      return {
+        name,
+        id: `intake of ${name}`,
+        isIntake: true,
+        isExplained,
+        probe: refusal === null ? (timeoutMs) => this.drain(name, follower, timeoutMs) : null,
+        reason: (error) => refusal ?? error?.message ?? 'the intake is catching up with its source',
+      };
+    });
+  }
+
   /** See `intakeServiceV1.drainIntake`. */
   drainIntake(request: IntakeDrainRequest): Promise<IntakeDrainAnswer> {
     const { topic, hold } = request;
     return this.atFollower(intakeServiceV1.drainIntake, request, (follower, timeoutMs) =>
-      hold === undefined ? follower.drain(timeoutMs) : this.postgresHere.hold(topic, hold, timeoutMs),
+      hold === undefined ? this.drain(topic, follower, timeoutMs) : this.postgresHere.hold(topic, hold, timeoutMs),
     );
   }
 
@@ -156,6 +179,17 @@ export class Intake {
     };
     const runnerTopic = runnerTopicOf(topic ?? INTAKE_TOPIC, source);
     return this.atRunner(intakeServiceV1.changeIntake, timed, change, { attemptMs: CHANGE_TIMEOUT_MS, runnerTopic });
+  }
+
+  private async drain(topic: string, follower: TopicFollower, timeoutMs: number): Promise<IntakeDrainAnswer> {
+    try {
+      const answer = await follower.drain(timeoutMs);
+      this.undrained.delete(topic);
+      return answer;
+    } catch (error) {
+      this.undrained.add(topic);
+      throw error;
+    }
   }
 
   /** Logs each problem when it appears, and the progress of a long copy. Returns the function that ends this. */

@@ -145,9 +145,7 @@ export class HostedViews extends Map<string, HostedView> {
       for (const { served: hosted, isMovingHere, heldBy, halt } of view.starts.values()) {
         if (isMovingHere || heldBy !== null || halt !== null) continue;
         if (hosted === null || mayBeReplaced(view, hosted.partition)) return null;
-        const isPaused = hosted.stream !== null && hosted.lastingStall !== null;
-        if (hosted.haltedError === null && !isPaused)
-          lag = Math.max(lag, hosted.backlog.commitOffset - hosted.view.offset);
+        lag = Math.max(lag, hosted.lagRecords);
       }
     }
     return lag;

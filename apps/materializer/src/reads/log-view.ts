@@ -72,6 +72,7 @@ export class LogView implements ServedView {
           } else {
             const now = clock.monotonicMs();
             untilMs ??= now + timeoutMs;
+            if (at && at.time !== null && at.offset > hosted.barrierOffset) hosted.barrierOffset = at.offset;
             hosted.waiters.add(awaited, untilMs - now, (error) => {
               if (error === null || error === REPLACED || hosted.handover.versions !== null) attempt();
               else reject(withStall(error, hosted));

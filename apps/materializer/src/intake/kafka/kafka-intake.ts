@@ -43,6 +43,10 @@ export class KafkaIntake {
     }
   }
 
+  runningOf(topic: string): TopicIntake | undefined {
+    return this.running.get(topic);
+  }
+
   /** @throws TidelineError `not-leader` */
   followerOf(topic: string): TopicIntake {
     const intake = this.running.get(topic);

@@ -15,7 +15,7 @@ import { lastingRefusal } from '#views';
 import type { IntakeDrainAnswer, IntakeStatus, IntakeTimeAnswer, IntakeTimeRequest, NodeProblem } from '#wire';
 import { HOLDUPS } from '../../partition/holdups.js';
 import { ensureStateTopic } from '../fenced-record.js';
-import type { TopicFollower } from '../topic-follower.js';
+import type { FollowerLag, TopicFollower } from '../topic-follower.js';
 import { FollowedState, firstStateOf, stateAfterGap, type Followed, type Start } from './followed-state.js';
 import type { Lane } from './lane.js';
 import { obstacleToMove } from './topic-move.js';
@@ -27,6 +27,8 @@ const REPORTED_AFTER_MS = 5_000;
 /** A stream that wants a time gets an answer after this long. */
 const TIME_PATIENCE_MS = 200;
 const NAMED_AFTER_MS = 1_000;
+/** An idle intake asks Kafka once a second. */
+const USUAL_LAG_MS = 1_000;
 
 export interface TopicIntakeParts extends TopicRunParts {
   readonly node: NodeId;
@@ -105,6 +107,11 @@ export class TopicIntake implements TopicFollower {
     const { run } = this.loop;
     const heardAt = run ? Math.min(run.state.heardAt, run.time.lacksSince) : this.heardAt;
     return heardAt && 1000 * Math.floor(Math.max(0, logTimeNow(this.parts.clock) - heardAt) / 1000);
+  }
+
+  get lag(): FollowerLag {
+    const isBehind = !this.loop.run?.passes || (this.lagMs ?? 0) > USUAL_LAG_MS;
+    return { isBehind, isExplained: this.problem !== null, refusal: null };
   }
 
   drain(timeoutMs: number): Promise<IntakeDrainAnswer> {

@@ -15,9 +15,10 @@ import { rowFilterOf, type RowFilter } from '#view-files';
 import { followedTopicOf, isLasting, lastingRefusal, type DeclaredTopics } from '#views';
 import type { IntakeDrainAnswer, IntakeDrainRequest, IntakeStatus, NodeProblem } from '#wire';
 import type { HostedViews } from '../../partition/hosted-views.js';
-import type { TopicFollower } from '../topic-follower.js';
+import type { FollowerLag, TopicFollower } from '../topic-follower.js';
 import { IntakeRun, type RunEnd, type RunParts } from './intake-run.js';
 import { IntakeState } from './intake-state.js';
+import { copyingText } from './run-topic.js';
 import { levelOf } from './topic-bindings.js';
 
 const RETRY = { minMs: 20, maxMs: 2_000 };
@@ -90,7 +91,11 @@ export class PostgresIntake {
   }
 
   followerOf(topic: string): TopicFollower {
+    const lagOf = (): FollowerLag => this.lagOf(topic);
     return {
+      get lag() {
+        return lagOf();
+      },
       drain: (timeoutMs) =>
         this.within(timeoutMs, async (run) => {
           await run.drain(topic, null);
@@ -212,6 +217,17 @@ export class PostgresIntake {
     return { source, label, state, ...shown.lag.figures, topics: shown.topics.map(({ status }) => status) };
   }
 
+  private lagOf(name: string): FollowerLag {
+    const run = this.loop.run?.isFollowing ? this.loop.run : null;
+    const topic = run?.topicNamed(name);
+    const isExplained = this.stoppage !== null || Boolean(this.shown?.topicNamed(name)?.problem);
+    if (run === null || topic === undefined) return { isBehind: true, isExplained, refusal: null };
+    const { status } = topic;
+    if (status.state === 'following') return { isBehind: run.lag.isBehind, isExplained, refusal: null };
+    const waiting = run.lag.obstacle ?? 'the intake copies one table at a time, and has not begun yet';
+    return { isBehind: true, isExplained, refusal: status.state === 'copying' ? copyingText(status) : waiting };
+  }
+
   /** Names the topic's own view and its projections, as far as they have `onError: 'halt'`. */
   private haltedBy(topic: string): string[] {
     const { declared, views } = this.parts;
@@ -252,8 +268,10 @@ export class PostgresIntake {
       if (this.basis === null) throw new TidelineError('not-leader', 'another node runs the intake now');
     };
     const timeoutText = (error: TidelineError | null): string => {
-      const state = this.loop.run ? `has not caught up with ${this.parts.source.label}` : 'is starting';
-      return [error?.message ?? `the intake ${state}`, this.stoppage].filter(Boolean).join('; ');
+      const { run, failure } = this.loop;
+      const obstacle = this.stoppage ?? (run?.isFollowing ? run.lag.obstacle : failure?.error.message);
+      const state = run ? `has not caught up with ${this.parts.source.label}` : 'is starting';
+      return [error?.message ?? `the intake ${state}`, obstacle].filter(Boolean).join('; ');
     };
     return this.loop.within(timeoutMs, { check, use, timeoutText });
   }
