@@ -36,6 +36,7 @@ const ANNOUNCED: readonly AnnouncedError[] = [
     chore: 'outage of a month',
     is: ({ code, message }) => code === 'timeout' || code === 'connection-lost' || message.endsWith('and was not sent'),
   },
+  { manual: 'troubleshooting.md#view-lag', chore: 'stuck view', is: (_error, call) => call.startsWith('read') },
   { manual: 'streams.md#outages', chore: 'silent node', is: ({ message }) => message.includes('has had an outage') },
 ];
 

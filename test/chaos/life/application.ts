@@ -1,8 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import type { Cluster } from '#api';
 import { TidelineClient } from '#client';
 import { toTidelineError, type Rng } from '#kernel';
+import { ReadFailures } from '../../support/read-failures.js';
 import { announcementOf } from './announced-errors.js';
 import type { Journal } from './journal.js';
 import type { Event, Model } from './model.js';
@@ -37,6 +39,7 @@ export class Application implements Surroundings {
   readonly rng: Rng;
   /** What the tails and groups have got, by the reader's name. */
   readonly readings = new Map<string, Reading>();
+  readonly readFailures: ReadFailures = new ReadFailures({ problems: () => this.problems() });
   private readonly closing = new AbortController();
   readonly signal = this.closing.signal;
   private readonly following: Promise<unknown>;
@@ -79,6 +82,15 @@ export class Application implements Surroundings {
     return Promise.all(this.site.parts.map(async (part) => part[role]?.(this).catch(ended)));
   }
 
+  private async problems(): Promise<Cluster['problems']> {
+    const ask = async ({ httpAddress }: LifeNode): Promise<Cluster['problems']> => {
+      const answer = await fetch(`http://${httpAddress}/v1/cluster`);
+      if (!answer.ok) throw new Error(await answer.text());
+      return ((await answer.json()) as Cluster).problems;
+    };
+    return Promise.any(this.nodes.map(ask));
+  }
+
   /* ---- for the parts ---- */
 
   async nextTurn(): Promise<boolean> {
@@ -94,8 +106,10 @@ export class Application implements Surroundings {
   async report<T>(name: string, call: () => Promise<T>): Promise<T> {
     const { journal } = this;
     const [choreAtStart, beganMs] = [journal.chore, performance.now()];
+    const [, view] = /^read of (\S+)$/.exec(name) ?? [];
     try {
       const result = await call();
+      if (view !== undefined) this.readFailures.answered(view);
       journal.count('calls', name);
       const tookMs = performance.now() - beganMs;
       if (tookMs > SLOW_MS) journal.say(`  a ${name} took ${(tookMs / 1000).toFixed(1)} s`);
@@ -105,6 +119,8 @@ export class Application implements Surroundings {
       const manual = announcementOf(error, name, [choreAtStart, journal.chore]);
       if (manual === null) journal.problem(`a ${name} fails with ${code} (${outcome}): ${message}`);
       else journal.count('errors', `${code} (${manual})`);
+      if (view !== undefined)
+        await this.readFailures.failed(view, beganMs, message).catch((found: Error) => journal.problem(found.message));
       throw error;
     }
   }

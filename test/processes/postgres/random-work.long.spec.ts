@@ -16,6 +16,7 @@ import { startNodeProcess, type NodeProcess } from '../../support/test-process.j
 import { untilTrue } from '../../support/until-true.js';
 import { argsOf, recordsOf, rest } from '../backup/shop.js';
 import { gapsOf } from './bank.js';
+import { firstEntriesOf, holdStream } from './explained-reads.js';
 import { OUTBOX, QUERIES, RandomWork, TABLES, VIEWS } from './random-work.js';
 import { SLOT_LIMIT, writeBeyondLimit, writeWithinLimit } from './slot-limit.js';
 
@@ -45,14 +46,7 @@ const MISFITS = /^(23505|23514|42P01|42P07|42701|42703|42704|42710|42804|42809|2
   };
 
   /** A refusal is allowed for a while, and the first answer counts. */
-  const firstAnswerOf = async (view: string): Promise<Record<string, unknown>> => {
-    let body: { entries?: { key: string; value: unknown }[] } = {};
-    await untilTrue(`an answer of ${view}`, async () => {
-      body = (await (await fetch(`${node.url}/v1/views/${view}/entries?values=true&limit=1000`)).json()) as typeof body;
-      return body.entries !== undefined;
-    }).catch((error: Error) => Promise.reject(new Error(`${error.message}: ${JSON.stringify(body)}`)));
-    return Object.fromEntries(body.entries!.map(({ key, value }) => [key, value]));
-  };
+  const firstAnswerOf = (view: string): Promise<Record<string, unknown>> => firstEntriesOf(node, view);
 
   /** Each fault surrounds some work. */
   const FAULTS: Record<string, (work: (only?: 'write') => Promise<void>, random: RandomWork) => Promise<unknown>> = {
@@ -166,6 +160,8 @@ const MISFITS = /^(23505|23514|42P01|42P07|42701|42703|42704|42710|42804|42809|2
       await work();
       done.push(`-- fault: ${fault}`);
       await FAULTS[fault]?.(work, random);
+      // This takes a minute, so few seeds have it.
+      if (seed % 25 === 0 && step === STEPS / 2) await holdStream(node, client);
       const answers = await Promise.all(Object.keys(QUERIES).map(firstAnswerOf));
       for (const [i, [view, sql]] of Object.entries(QUERIES).entries()) {
         const { rows } = await client.query(

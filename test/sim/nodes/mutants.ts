@@ -104,6 +104,9 @@ export const NODE_MUTANTS = {
   'change-lacks-former-row': [
     { file: 'libs/views/src/queries/row-changes.js', find: 'textOf(leaving, fields, readRow)', replace: 'null' },
   ],
+  'lag-is-never-named': [
+    { file: 'apps/materializer/src/lag-watch.js', find: 'ageMs >= REPORTED_AFTER_MS', replace: 'false' },
+  ],
   'outage-ages-keys': [
     { file: 'libs/wire/src/outage-records.js', find: '!batchIsControl(batch) || lastLogTime === 0', replace: 'true' },
   ],

@@ -22,6 +22,7 @@ import { racingWriters } from './chores/racing-writers.js';
 import type { SeededChore } from './chores/seeded-chore.js';
 import { slowTransaction } from './chores/slow-transaction.js';
 import { founding, lostSnapshots } from './chores/starts.js';
+import { stuckView } from './chores/stuck-view.js';
 import { idleTopicMoved, lateTargets } from './chores/views.js';
 import { Delays } from './delays.js';
 import { CacheChecker } from './restarts/cache-checker.js';
@@ -66,6 +67,7 @@ const SEEDED_CHORES: Readonly<Record<string, SeededChore>> = {
   'outage of a month': outageOfAMonth,
   'paused consumer': pausedConsumer,
   'wrong clock': wrongClock,
+  'stuck view': stuckView,
 };
 
 export const CHORE_NAMES = Object.keys(SEEDED_CHORES);

@@ -58,6 +58,7 @@ export class SeededNode {
   private launch: Omit<Launch, 'name'> = { basePort: 0, args: [], views: '' };
   private signals = new EventEmitter();
   private log: LogProcess | null = null;
+  private host: ViewHost | null = null;
 
   constructor(
     private readonly simulation: Simulation,
@@ -150,8 +151,10 @@ export class SeededNode {
       scheduler: process.scheduler,
     });
     this.log = app.get(LogProcess);
-    watchAssertions(app.get(ViewHost), (failure) => this.simulation.fail(failure));
-    this.simulation.onViewHost(process.name, app.get(ViewHost));
+    const host: ViewHost = app.get(ViewHost);
+    this.host = host;
+    watchAssertions(host, (failure) => this.simulation.fail(failure));
+    this.simulation.onViewHost(process.name, host);
     const started = app.init();
     platform.stop.at('start', () => started);
     await started;
@@ -204,6 +207,14 @@ export class SeededNode {
   handOver(): void {
     const { process, log } = this;
     process?.io.defer(() => log?.node.handOver(() => undefined));
+  }
+
+  /** Lets a map view, a projection or a stream apply nothing, for a cause that the node does not know. Returns the function that ends this. */
+  holdView(name: string): () => void {
+    const { process, host } = this;
+    const backlogs = host!.hosted.find(name)?.partitions.flatMap((hosted) => hosted?.backlog ?? []) ?? [];
+    for (const backlog of backlogs) backlog.pause('stop');
+    return () => process!.io.defer(() => backlogs.forEach((backlog) => backlog.resume('stop')));
   }
 
   /** Returns the bookmark that this node's replica of the partition has for a writer; null without a replica. */

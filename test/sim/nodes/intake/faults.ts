@@ -18,6 +18,8 @@ const ARRIVAL_MS_MAX = 300;
 const SLOW_FETCH_MS_MAX = 400;
 const SLOW_DISK_MS_MAX = 1_000;
 const COMMITS_UNDONE_MAX = 30;
+/** Reads fail from their first timeout on, and then for more than half a minute. */
+const LONG_OUTAGE_MS = 55_000;
 
 const outage = ({ simulation }: Scene): Promise<void> => pause(simulation.upTo(OUTAGE_MS_MAX));
 
@@ -184,6 +186,27 @@ export const HARMLESS_FAULTS: Readonly<Record<string, Fault>> = {
   'other writes': ({ shop }) => shop.database.advance(4096),
   /** A step stays within the grace of the shop's windows. */
   'clock step': ({ shop, simulation }) => void (shop.database.clockOffsetMs = simulation.pick([-400, 0, 400])),
+};
+
+/** Each of these makes default reads fail for so long that the status must say why. No other fault goes on meanwhile. */
+export const LONG_FAULTS: Readonly<Record<string, Fault>> = {
+  'long silence': async ({ running }) => {
+    for (const { source } of running) source!.isCut = true;
+    await pause(LONG_OUTAGE_MS);
+    for (const { source } of running) source!.isCut = false;
+  },
+  'long stuck view': async ({ running, simulation }) => {
+    const view = simulation.pick(['accounts', 'inboxes', 'stream.named']);
+    const releases = running.map((node) => node.holdView(view));
+    await pause(LONG_OUTAGE_MS);
+    for (const release of releases) release();
+  },
+  'long open transaction': async ({ shop }) => {
+    shop.database.hasOpenTransaction = true;
+    shop.migrate();
+    await pause(LONG_OUTAGE_MS);
+    shop.database.hasOpenTransaction = false;
+  },
 };
 
 export const LOSING_FAULTS: Readonly<Record<string, Fault>> = {

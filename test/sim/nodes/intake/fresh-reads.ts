@@ -9,6 +9,17 @@ import { ACCOUNT_KEYS, EVENT_KEYS, OWNERS, type Account, type Shop, type ShopEve
 /** A read that got no answer, or an error. */
 export class FailedRead extends Error {}
 
+/** The view of each kind of read. */
+export const READ_VIEWS: Readonly<Record<string, string>> = {
+  get: 'accounts',
+  find: 'accounts',
+  'filtered row': 'anns',
+  'derived row': 'cards',
+  aggregate: 'totals',
+  projection: 'inboxes',
+  'view behind a stream': 'mail-counts',
+};
+
 export interface Reading {
   readonly simulation: Simulation;
   readonly shop: Shop;

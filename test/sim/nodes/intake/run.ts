@@ -9,7 +9,7 @@ import type { LifeOptions } from '../run.js';
 import { SeededCluster } from '../seeded-cluster.js';
 import { Simulation } from '../simulation.js';
 import { DatabaseStates, SUMMING_VIEWS } from './database-states.js';
-import { HARMLESS_FAULTS, LOSING_FAULTS, NODE_FAULTS, restoreCluster, type Fault } from './faults.js';
+import { HARMLESS_FAULTS, LONG_FAULTS, LOSING_FAULTS, NODE_FAULTS, restoreCluster, type Fault } from './faults.js';
 import { FRESH_READS } from './fresh-reads.js';
 import { Scene } from './scene.js';
 import { EVENT_TOPICS, PARTITIONS, POSTGRES, SHOP_VIEWS } from './shop.js';
@@ -18,14 +18,17 @@ const NODE_FAULTS_PER_RUN = 3;
 const CALM_MS_MAX = 2_500;
 const READS_UNDER_WAY_MAX = 12;
 const STATE_READ_PAUSE_MS_MAX = 800;
+/** One run in so many ends with a long fault. */
+const RUNS_PER_LONG_FAULT = 10;
 const NOTES_SHOWN = 60;
 
 const RESTORE = { 'restored cluster': restoreCluster };
-export const FAULT_NAMES = [NODE_FAULTS, RESTORE, HARMLESS_FAULTS, LOSING_FAULTS].flatMap(Object.keys);
+export const FAULT_NAMES = [NODE_FAULTS, RESTORE, HARMLESS_FAULTS, LOSING_FAULTS, LONG_FAULTS].flatMap(Object.keys);
 
 interface Course {
   /** Without it nothing is lost, so the run allows no gap. */
   readonly isLosing: boolean;
+  readonly hasLongFault: boolean;
   readonly only: string | undefined;
   /** How often each fault was injected. */
   readonly counts: Record<string, number>;
@@ -89,7 +92,7 @@ const checkConfirmed = ({ shop, running }: Scene, confirmed: number): void => {
   }
 };
 
-const injectFaults = async (scene: Scene, { isLosing, only, counts }: Course): Promise<void> => {
+const injectFaults = async (scene: Scene, { isLosing, hasLongFault, only, counts }: Course): Promise<void> => {
   const { simulation, shop } = scene;
   const inject = async (faults: Readonly<Record<string, Fault>>): Promise<void> => {
     await pause(simulation.upTo(CALM_MS_MAX));
@@ -113,6 +116,9 @@ const injectFaults = async (scene: Scene, { isLosing, only, counts }: Course): P
     }
   };
   await Promise.all([ofNodes().then(() => (isOver = true)), ofSource()]);
+  if (only === undefined ? !hasLongFault : !(only in LONG_FAULTS)) return;
+  await scene.untilFollowed();
+  await inject(LONG_FAULTS);
 };
 
 const play = async (scene: Scene, course: Course): Promise<void> => {
@@ -134,7 +140,7 @@ const play = async (scene: Scene, course: Course): Promise<void> => {
   await endLoad();
   await checkStatus(scene, await scene.compare());
   await states.end(scene.running);
-  Object.assign(scene.counts, states.checker.counts);
+  Object.assign(scene.counts, states.checker.counts, { 'explained failure': scene.readFailures.explained });
   const { slot, end } = database;
   assert(slot?.confirmed === end, `the idle source keeps its log from ${slot?.confirmed} to ${end}`);
 };
@@ -145,7 +151,9 @@ export const runIntake = async (seed: number, { only, onNote }: LifeOptions = {}
   const { queue, trace } = simulation;
   const [scene, faults] = [new Scene(new SeededCluster(simulation)), {}];
   const failure = await simulation
-    .run(() => play(scene, { isLosing: seed % 2 === 1, only, counts: faults }))
+    .run(() =>
+      play(scene, { isLosing: seed % 2 === 1, hasLongFault: seed % RUNS_PER_LONG_FAULT === 0, only, counts: faults }),
+    )
     .then(
       () => null,
       ({ message, stack }: Error) => ({ invariant: 0, message: stack ?? message, last: trace.last(NOTES_SHOWN) }),

@@ -1,18 +1,30 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster } from '#api';
 import { TidelineClient } from '#client';
+import { ReadFailures } from '../../../support/read-failures.js';
 import { untilTrue } from '../../../support/until-true.js';
 import { call } from '../rest-calls.js';
 import type { SeededCluster } from '../seeded-cluster.js';
 import type { SeededNode } from '../seeded-node.js';
 import type { Simulation } from '../simulation.js';
 import { checkAccountsLog, checkEvents, checkLookups, checkViews, checkWindows } from './final-checks.js';
-import { FRESH_READS, FailedRead } from './fresh-reads.js';
+import { FRESH_READS, FailedRead, READ_VIEWS } from './fresh-reads.js';
 import { POSTGRES, SHOP_VIEWS, Shop, type ShopEvent } from './shop.js';
 
 const RECOVERY_MS_MAX = 90_000;
 /** The last window has closed after this time. */
 const CLOSING_MS = 3_000;
+
+/** A problem of the whole intake names no topic. */
+const INTAKE = 'the intake of';
+const CAUSES = {
+  accounts: [INTAKE],
+  anns: [INTAKE],
+  cards: [INTAKE, 'accounts'],
+  totals: [INTAKE, 'accounts'],
+  inboxes: [INTAKE, 'mails'],
+  'mail-counts': [INTAKE, 'mails', 'owners', 'named'],
+};
 
 /** A cluster that follows the shop's database. */
 export class Scene {
@@ -20,6 +32,10 @@ export class Scene {
   readonly shop: Shop;
   /** How often each kind of read was answered, and how many reads have failed. */
   readonly counts: Record<string, number> = {};
+  readonly readFailures: ReadFailures = new ReadFailures({
+    problems: async () => (await call<Cluster>(this.running[0], '/v1/cluster')).problems,
+    causes: CAUSES,
+  });
 
   constructor(readonly cluster: SeededCluster) {
     this.simulation = cluster.simulation;
@@ -49,10 +65,13 @@ export class Scene {
   /** Resolves with the error of a read that has failed, or with null. @throws (rejects) for an old or wrong answer */
   async read(kind: string, node: SeededNode): Promise<FailedRead | null> {
     const { simulation, shop } = this;
+    const beganMs = performance.now();
     const failure = await FRESH_READS[kind]({ simulation, shop, node, sinceN: shop.n }).then(
       () => null,
       (error: unknown) => (error instanceof FailedRead ? error : Promise.reject(error)),
     );
+    if (failure === null) this.readFailures.answered(READ_VIEWS[kind]);
+    else await this.readFailures.failed(READ_VIEWS[kind], beganMs, failure.message);
     const name = failure === null ? kind : 'failed read';
     this.counts[name] = (this.counts[name] ?? 0) + 1;
     return failure;
