@@ -264,7 +264,8 @@ const CERTIFICATE = 'test/support/certificates/authority.pem';
 test.each<[string, unknown]>([
   ['schema=public&connection_limit=5', false],
   ['ssl=false', false],
-  ['sslaccept=strict', {}],
+  ['sslaccept=strict', false],
+  ['sslmode=require&sslaccept=strict', {}],
   ['sslaccept=strict&sslmode=disable', false],
   [`sslaccept=strict&sslcert=${CERTIFICATE}`, { ca: expect.stringContaining('CERTIFICATE') }],
   ['sslmode=require&sslaccept=accept_invalid_certs', { rejectUnauthorized: false }],

@@ -35,14 +35,13 @@ export const sqliteFileOf = (url: string): string | null =>
 export const dialectOf = (url: string): Dialect => (url.startsWith('sqlite:') ? 'sqlite' : 'postgres');
 
 /**
- * The driver ignores the parameters that it does not know, so Prisma's `sslaccept=strict` would leave a connection without TLS. It also
- * takes `ssl=false` for true. This adds what those mean in the driver's words, since the last value of a parameter counts.
+ * The driver ignores Prisma's `sslaccept`, and takes `ssl=false` for true. This adds what those mean in the driver's words, since the last
+ * value of a parameter counts. `sslaccept` does not ask for TLS by itself, since such a URL may lead to a server that has none.
  */
 function driverUrlOf(url: string): string {
   const { ssl, sslmode, sslaccept, sslcert, sslkey } = Object.fromEntries(new URLSearchParams(url.split('?')[1]));
   const additions = [
     ssl === 'false' && 'ssl=0',
-    sslaccept === 'strict' && sslmode !== 'disable' && 'sslmode=verify-full',
     sslaccept === 'accept_invalid_certs' && (sslmode === 'prefer' || sslmode === 'require') && 'sslmode=no-verify',
     // To Prisma, `sslcert` is the server's authority.
     sslaccept === 'strict' && sslcert && !sslkey && `sslcert=&sslrootcert=${encodeURIComponent(sslcert)}`,
