@@ -50,7 +50,9 @@ export const logSuspectsOf = (views: HostedViews): LagSuspect[] => {
       const { served, isMovingHere, heldBy } = start;
       const isRefusing = heldBy !== null || served?.content.fields?.isBuilding === true;
       const isBehind = served === null || mayBeReplaced(view, partition) || hasWorkLeft(served);
-      if (isMovingHere || !(isRefusing || isBehind)) continue;
+      // Other hosts answer during a move, and for a stream that has given way to its next version.
+      const isReadElsewhere = isMovingHere || Boolean(served?.handover.versions);
+      if (isReadElsewhere || !(isRefusing || isBehind)) continue;
       suspects.push({
         name: viewNameOf(view.name),
         id: `${log.name}/${partition}`,
