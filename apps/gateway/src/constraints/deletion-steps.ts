@@ -56,7 +56,7 @@ const rangesOf = (rows: readonly ReadRow[]): RangeCondition[] =>
  *  2. A step reads its rows again, and their parents up to a match of the query. It leaves out the rows that are no longer doomed.
  *  3. The step commits only if all those are unchanged. It is an ordinary deletion, whose cascade takes the rows that were added meanwhile.
  *
- * So every constraint holds after each step, whatever other writers do. Nothing is remembered, and a repetition finds what is left.
+ * So every constraint holds after each step, whatever other writers do. Nothing is stored, and a repetition finds what is left.
  */
 export class DeletionSteps {
   private deleted = 0;
@@ -64,6 +64,8 @@ export class DeletionSteps {
   private steps = 0;
   /** The error of a row that has gained too many dependents since the walk has passed. */
   private obstacle: TidelineError | null = null;
+  /** The rows above those of the last step, if it has committed. The next step in a chain needs them again, and its commit checks them. */
+  private above: readonly ReadRow[] = [];
 
   constructor(
     private readonly parts: DeletionStepsParts,
@@ -167,6 +169,7 @@ export class DeletionSteps {
       step: { cause, nulled, note: (rows) => (cascaded = rows) },
     });
     this.steps++;
+    this.above = above;
     for (const { reference, key } of deleted)
       if (reference === null) this.deleted++;
       else this.dependents.add({ reference, key });
@@ -180,6 +183,8 @@ export class DeletionSteps {
   ): Promise<{ deleted: DoomedRow[]; nulled: Dependent[]; guarded: ReadRow[]; above: ReadRow[] }> {
     const rows = new DoomedRows(this.parts, this.deletion);
     const read = await Promise.all(walked.map((row) => rows.read(row)));
+    rows.assume(this.above);
+    this.above = [];
     const stepped = walked.flatMap(({ reference }, i) => {
       const row = read[i];
       const subject = reference?.onDelete === 'null' ? row?.parents.get(reference) : row;

@@ -173,7 +173,8 @@ export class DeletionWalk {
   private async doomedIn(topic: string, page: readonly PagedEntry[]): ReturnType<DoomedRows['among']> {
     const { parents } = this.parts.declared.constrained.get(topic)!;
     if (topic !== this.target.topic && parents.every(({ onDelete }) => onDelete !== 'delete')) return new Map();
-    return await new DoomedRows(this.parts, this.target).among(page.map(({ key }) => ({ topic, key })));
+    const rows = page.map(({ key }) => ({ topic, key }));
+    return await new DoomedRows(this.parts, this.target).among(rows, this.waiting);
   }
 
   /** The lowest topics come first. Their rows are then gone before a step could set their fields to null in vain. */

@@ -61,11 +61,17 @@ export class DoomedRows {
     return row;
   }
 
+  /** Takes these rows as they were read earlier, unless they have been read here. The caller must check that they are unchanged. */
+  assume(rows: Iterable<ReadRow>): void {
+    for (const row of rows) if (!this.rows.has(nameOfRow(row))) this.rows.set(nameOfRow(row), Promise.resolve(row));
+  }
+
   /**
    * Returns the doomed ones among these rows and all rows above them, by their names. The answer stays true while none of those changes.
+   * The search ends below the names that are `known` to be doomed.
    * @throws (rejects) TidelineError `request-too-large` · errors of a read
    */
-  async among(given: readonly RowName[]): Promise<Map<string, DoomedRow>> {
+  async among(given: readonly RowName[], known?: { has(name: string): boolean }): Promise<Map<string, DoomedRow>> {
     const doomed = new Map<string, DoomedRow>();
     const children = new Map<string, DoomedRow[]>();
     const seen = new Set<string>();
@@ -79,6 +85,10 @@ export class DoomedRows {
         for (const [reference, parent] of row.parents) {
           if (reference.onDelete !== 'delete') continue;
           const child = { ...row, reference };
+          if (known?.has(nameOfRow(parent)) === true) {
+            doomed.set(nameOfRow(row), child);
+            break;
+          }
           if (!children.get(nameOfRow(parent))?.push(child)) children.set(nameOfRow(parent), [child]);
           above.push(parent);
         }
