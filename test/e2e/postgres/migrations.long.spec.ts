@@ -1,6 +1,9 @@
 import { beforeAll, describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
+import { LogEnd, PostgresConnection, tableShapesOf, watchedOf } from '#postgres';
 import { topic } from '#views';
+import { VirtualTime } from '../../../libs/command-log/src/testing/index.js';
+import { cleanups } from '../../../libs/kernel/src/testing/index.js';
 import { hasPostgres, postgresMajorVersion } from '../../support/postgres-server.js';
 import { FollowedDatabase } from './followed-database.js';
 import { OF_PARTITIONED, OF_PLAIN, OF_SCHEMA, OF_SCHEMA_SETUP, PARTITIONED, PLAIN } from './migration-forms.js';
@@ -60,4 +63,33 @@ const SCENES = [
         expect(db.copies > copies).toBe(outcome !== 'follows');
       });
     }
+
+  test('has a stamp that is computed only after a transaction has ended, and shows a migration that was open before', async () => {
+    await db.sql(`create table public.days (day int primary key) partition by range (day);
+      create table public.early partition of public.days for values from (0) to (10) partition by range (day);
+      create table public.first partition of public.early for values from (0) to (1)`);
+    const [connection, migration] = [new PostgresConnection(db.url, { name: 'stamp' }), await db.connect()];
+    cleanups.push(
+      () => connection.close(),
+      () => migration.end(),
+    );
+    const topics = [{ name: 'days', kind: 'table', origin: 'days', fields: [] }] as const;
+    const watched = watchedOf('none', topics, await tableShapesOf(connection, 'none', topics));
+    const time = new VirtualTime();
+    const end = new LogEnd(connection, { reached: 0 }, { clock: time, scheduler: time });
+    const scansOfLinks = async (): Promise<unknown> =>
+      await connection.rows("select seq_scan + idx_scan from pg_stat_xact_sys_tables where relname = 'pg_inherits'");
+
+    await migration.query('begin; create table public.second partition of public.early for values from (1) to (2)');
+    // A later transaction ends first, so the migration's commit leaves the highest id of the snapshot as it is.
+    await db.sql('select pg_current_xact_id()');
+    // All statements of this transaction have one snapshot, whatever else the server does meanwhile.
+    await connection.rows('begin isolation level repeatable read');
+    const [before, scans] = [await end.stamp(watched), await scansOfLinks()];
+    expect([await end.stamp(watched), await scansOfLinks()]).toEqual([before, scans]);
+    await connection.rows('commit');
+    expect(await end.stamp(watched)).toBe(before);
+    await migration.query('commit');
+    expect(await end.stamp(watched)).not.toBe(before);
+  });
 });
