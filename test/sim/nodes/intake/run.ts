@@ -18,8 +18,6 @@ const NODE_FAULTS_PER_RUN = 3;
 const CALM_MS_MAX = 2_500;
 const READS_UNDER_WAY_MAX = 12;
 const STATE_READ_PAUSE_MS_MAX = 800;
-/** One run in so many ends with a long fault. */
-const RUNS_PER_LONG_FAULT = 10;
 const NOTES_SHOWN = 60;
 
 const RESTORE = { 'restored cluster': restoreCluster };
@@ -28,7 +26,6 @@ export const FAULT_NAMES = [NODE_FAULTS, RESTORE, HARMLESS_FAULTS, LOSING_FAULTS
 interface Course {
   /** Without it nothing is lost, so the run allows no gap. */
   readonly isLosing: boolean;
-  readonly hasLongFault: boolean;
   readonly only: string | undefined;
   /** How often each fault was injected. */
   readonly counts: Record<string, number>;
@@ -92,7 +89,7 @@ const checkConfirmed = ({ shop, running }: Scene, confirmed: number): void => {
   }
 };
 
-const injectFaults = async (scene: Scene, { isLosing, hasLongFault, only, counts }: Course): Promise<void> => {
+const injectFaults = async (scene: Scene, { isLosing, only, counts }: Course): Promise<void> => {
   const { simulation, shop } = scene;
   const inject = async (faults: Readonly<Record<string, Fault>>): Promise<void> => {
     await pause(simulation.upTo(CALM_MS_MAX));
@@ -116,7 +113,8 @@ const injectFaults = async (scene: Scene, { isLosing, hasLongFault, only, counts
     }
   };
   await Promise.all([ofNodes().then(() => (isOver = true)), ofSource()]);
-  if (only === undefined ? !hasLongFault : !(only in LONG_FAULTS)) return;
+  // A minute under the shop's load costs as much as many runs, so only `only` chooses such a fault.
+  if (only === undefined || !(only in LONG_FAULTS)) return;
   await scene.untilFollowed();
   await inject(LONG_FAULTS);
 };
@@ -151,9 +149,7 @@ export const runIntake = async (seed: number, { only, onNote }: LifeOptions = {}
   const { queue, trace } = simulation;
   const [scene, faults] = [new Scene(new SeededCluster(simulation)), {}];
   const failure = await simulation
-    .run(() =>
-      play(scene, { isLosing: seed % 2 === 1, hasLongFault: seed % RUNS_PER_LONG_FAULT === 0, only, counts: faults }),
-    )
+    .run(() => play(scene, { isLosing: seed % 2 === 1, only, counts: faults }))
     .then(
       () => null,
       ({ message, stack }: Error) => ({ invariant: 0, message: stack ?? message, last: trace.last(NOTES_SHOWN) }),
