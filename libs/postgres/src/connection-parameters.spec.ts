@@ -23,6 +23,7 @@ const TUNING =
 test.each([
   ['schema=public', ''],
   [TUNING, ''],
+  ['options=-c+search_path%3Da+-c+timezone%3D%2B2', 'options=-c%20search_path=a%20-c%20timezone=+2'],
   ['ssl=false', 'sslmode=disable'],
   ['ssl=0&sslmode=disable', 'sslmode=disable'],
   ['ssl=1', 'sslmode=verify-full&sslrootcert=system'],

@@ -162,6 +162,8 @@ const writtenIn = (url: string): Written => {
       );
     mayBePassword = /(password|secret|_key)$/.test(name);
   }
+  // `URLSearchParams` writes a space as +, which the driver understands. Elsewhere, as in `timezone=+2`, libpq's meaning holds.
+  if (given['options']?.includes('-c+')) given['options'] = given['options'].replaceAll(/(?<=-c)\+|\+(?=-[-c])/g, ' ');
   return given;
 };
 

@@ -8,6 +8,7 @@ import { untilTrue } from '../../support/until-true.js';
 import { startOneNode } from './features/one-node.js';
 import { Site } from './follow/site.js';
 import { Scene } from './intake/scene.js';
+import { POSTGRES } from './intake/shop.js';
 import { ask, call } from './rest-calls.js';
 import { onSeededNodes, type SeededCluster } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
@@ -126,6 +127,25 @@ test(
     await expectNamed(node, expect.stringMatching(/^view-lag: node 1: view pairs has been behind .*4711/));
     const logged = cluster.simulation.trace.last(100).filter((line) => line.includes('has been behind'));
     expect(logged).toEqual([expect.stringContaining('[only for readers of orders]')]);
+  }),
+);
+
+test(
+  'a join that works on the first part of a transaction is named with its value, and its source is not blamed',
+  onSeededNodes(async (cluster) => {
+    const cost = slowCalls(cluster, 0);
+    const { database } = cluster.simulation;
+    database.createTable('leads');
+    const views = viewsOf(`
+      export const leads = topic('leads', { value: z.object({ phone: z.string(), note: z.string() }), postgres: { table: 'leads' } });
+      export const pairs = table(leads).joinMany(table(leads), ({ phone }) => phone, ({ phone }) => phone, () => slowly(1))
+        .aggregate({ n: count() }).view({ name: 'pairs', version: 1 });`);
+    const [node] = await cluster.start({ nodes: 1, args: [POSTGRES], views });
+    await call(node, '/v1/views/pairs/entries');
+    cost.ms = 100;
+    const lead = { phone: '4711', note: 'x'.repeat(1_000) };
+    database.commit((each) => Array.from({ length: 1_000 }, (_, n) => each.put('leads', `l${n}`, lead)));
+    await expectNamed(node, expect.stringMatching(/^view-lag: node 1: view pairs has been behind .*4711/));
   }),
 );
 

@@ -100,6 +100,9 @@ export const derivedDescriptionOf = (
   };
 };
 
+/** Whether the view waits for a source, and not for its own work, which may go on long after the source has delivered. */
+export const isHeldBySource = (view: RunningView): boolean => view.waitedMs > 0 && view.workedMs < WARNED_WAIT_MS;
+
 /** Warns of a view that stands still for the rest of a transaction, or may show a part of one. */
 export const waitProblemsOf = (versions: DerivedVersions): NodeProblem[] => {
   const [{ name }, view] = [versions, versions.serving()];
@@ -107,7 +110,7 @@ export const waitProblemsOf = (versions: DerivedVersions): NodeProblem[] => {
   const isBrief = view.waitedMs < WARNED_WAIT_MS;
   if (view.isWhole) {
     const detail = `view ${name} keeps its last whole state, and waits for ${view.waitsFor}`;
-    return isBrief ? [] : [{ code: 'view-held', view: name, detail }];
+    return isBrief || !isHeldBySource(view) ? [] : [{ code: 'view-held', view: name, detail }];
   }
   const detail = `view ${name} may show a part of a transaction, while it waits for ${view.waitsFor}`;
   return isBrief && view.shown.showsPart ? [] : [{ code: 'view-not-whole', view: name, detail }];

@@ -1,7 +1,7 @@
 import { logTimeNow, type Clock, type TidelineError } from '#kernel';
 import type { LagSuspect } from '../partition/lag-suspect.js';
 import { buildObstacleOf, derivedAmong } from './derived-builds.js';
-import { lagOf, waitProblemsOf } from './derived-reports.js';
+import { isHeldBySource, lagOf, waitProblemsOf } from './derived-reports.js';
 import type { DerivedViews } from './derived-views.js';
 import type { RunningView } from './running-view.js';
 
@@ -38,7 +38,7 @@ export const derivedSuspectsOf = ({ hosted, parts }: DerivedViews): LagSuspect[]
     return {
       name,
       id: name,
-      isExplained: view.waitedMs > 0 && waitProblemsOf(versions).length > 0,
+      isExplained: isHeldBySource(view) && waitProblemsOf(versions).length > 0,
       probe: (timeoutMs) => versions.probe(layout.owned[0], timeoutMs),
       reason: (error) => {
         const busiest = view.isIdle ? null : view.dataflow.busiestValueText;

@@ -151,6 +151,8 @@ export class MemoryDatabase {
   rowsPerFetch = 100;
   /** Above zero, a snapshot gives one row at a time, and it and each row take a random time up to this. */
   slowFetchMsMax = 0;
+  /** The time that it takes to read the row of a change that lacks its large values. */
+  lookupMs = 0;
   /** The difference of the database's clock from the one that it was given. */
   clockOffsetMs = 0;
   /** While it is true, new slots and snapshots wait. */

@@ -296,7 +296,10 @@ class MemorySession implements SourceSession, Backend {
 
   private callsOf(topics: readonly FollowedTopic[], { position, end, time, changes }: MemoryCommit): SinkCall[] {
     const { database } = this;
-    const read: RowReader = (origin, key) => this.ask(() => [database.table(origin).rows.get(key), database.end]);
+    const read: RowReader = async (origin, key) => {
+      if (database.lookupMs > 0) await pause(this.source.scheduler, database.lookupMs);
+      return this.ask(() => [database.table(origin).rows.get(key), database.end]);
+    };
     const calls = changes.flatMap((change) => topics.flatMap((topic) => callsOf(topic, change, read)));
     return changes.length === 0 ? [] : [(sink) => sink.begin(position, time), ...calls, (sink) => sink.reach(end)];
   }

@@ -95,6 +95,28 @@ test(
 );
 
 test(
+  'updates whose large values would take long to look up hold nothing up, and another pass of the copy gets their rows',
+  onSlowCopy(async (scene) => {
+    await scene.begin();
+    scene.database.lookupMs = 1_000;
+    const updated = KEYS.slice(30, 59);
+    for (const [round, n] of [3, 4, 5].entries()) {
+      for (const key of updated) {
+        scene.database.commit((each) => each.put('notes', key, { n, body: 'new' }));
+        await pause(30);
+      }
+      const beganMs = performance.now();
+      await scene.expectOthersGoOn(round);
+      expect(performance.now() - beganMs).toBeLessThan(3_000);
+    }
+    await scene.untilTotal({ rows: 60, n: 31 * 2 + 29 * 5 });
+    const log = (await logOf<{ body: string }>(await scene.connect(), 'notes', 1)).slice(KEYS.length);
+    expect(new Set(log.map(({ value }) => value.body))).toEqual(new Set(['new']));
+    expect(log.filter(({ key }) => key === 'k0')).toHaveLength(1);
+  }),
+);
+
+test(
   'a change that the slot has let go during a copy outlasts a kill in that copy',
   onSlowCopy(async (scene) => {
     await scene.begin();

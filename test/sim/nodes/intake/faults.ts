@@ -16,6 +16,8 @@ const OUTAGE_MS_MAX = 5_000;
 const ARRIVAL_MS_MAX = 300;
 /** A copy then lasts for seconds, in which the stream goes on. */
 const SLOW_FETCH_MS_MAX = 400;
+/** One such lookup uses up the time that a copy has for them. */
+const SLOW_LOOKUP_MS = 700;
 const SLOW_DISK_MS_MAX = 1_000;
 const COMMITS_UNDONE_MAX = 30;
 /** Reads fail from their first timeout on, and then for more than half a minute. */
@@ -48,9 +50,10 @@ const during =
 const inSlowCopy = async (scene: Scene, fault: Fault): Promise<void> => {
   const { database } = scene.shop;
   database.slowFetchMsMax = SLOW_FETCH_MS_MAX;
+  database.lookupMs = scene.simulation.pick([0, SLOW_LOOKUP_MS]);
   scene.shop.migrate();
   await Promise.all([pause(OUTAGE_MS_MAX), outage(scene).then(() => fault(scene))]);
-  database.slowFetchMsMax = 0;
+  database.slowFetchMsMax = database.lookupMs = 0;
 };
 
 const killOne: Fault = (scene) => kill(scene, [victimOf(scene)]);

@@ -4,13 +4,19 @@ type Key = string | Uint8Array;
 
 /** What the copy of a table and the stream know of each other's keys, while both write to the topic (table-copy.ts). */
 export class CopiedKeys {
-  private readonly ofStream = new HashSet();
+  private ofStream = new HashSet();
   /** The keys whose entries the copy or the stream has made right. Null if the topic has no entry from before the copy. */
   private upToDate: HashSet | null;
   private isTruncated = false;
 
   constructor({ hasEntries }: { readonly hasEntries: boolean }) {
     this.upToDate = hasEntries ? new HashSet() : null;
+  }
+
+  /** Another snapshot is about to be taken, which has all changes that the stream has given so far. */
+  forgetStream(): void {
+    this.ofStream = new HashSet();
+    this.isTruncated = false;
   }
 
   get hasOutdatedEntries(): boolean {

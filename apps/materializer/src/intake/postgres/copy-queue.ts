@@ -1,6 +1,6 @@
-import { formatDurationMs, retryDelayMs, toTidelineError, type Clock } from '#kernel';
+import { formatDurationMs, retryDelayMs, toTidelineError } from '#kernel';
 import type { RunTopic } from './run-topic.js';
-import { TableCopy, type CopyWriter, type TableCopyRun } from './table-copy.js';
+import { TableCopy, type CopyParts, type CopyWriter, type TableCopyRun } from './table-copy.js';
 
 /** The pause before a failed copy is tried again. It is at least as long as the attempt was, to spare the source. */
 const RETRY = { minMs: 250, maxMs: 2_000 };
@@ -20,7 +20,7 @@ export class CopyQueue {
   constructor(
     private readonly run: CopyingRun,
     private readonly writer: CopyWriter,
-    private readonly parts: { readonly clock: Clock; readonly say: (line: string) => void },
+    private readonly parts: CopyParts,
   ) {}
 
   /** Begins the copies that are due, unless some are under way. */
@@ -47,7 +47,7 @@ export class CopyQueue {
     const { name, origin } = topic.follows;
     const { failure, failures } = stage.name === 'waiting' ? stage : { failure: null, failures: 0 };
     const beganMs = parts.clock.monotonicMs();
-    const copy = new TableCopy(topic, run, this.writer);
+    const copy = new TableCopy(topic, run, this.writer, parts);
     topic.stage = { name: 'copying', copy, failure };
     // A copy that is interrupted must be known to the next run. The cause of a miss has mostly changed the catalog too.
     await Promise.all([run.state.save(), run.inspect()]);

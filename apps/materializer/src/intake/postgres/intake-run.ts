@@ -37,7 +37,8 @@ const breakOf = (progress: Progress, clusterId: string, claim: SourceClaim, reac
   const takenBefore = Math.max(reached, (progress.last?.position ?? 0) + 1);
   if (progress.identity !== claim.identity && takenBefore > (claim.forkedAt ?? 0))
     return `the source has failed over, was restored, or is another one${UNDONE}`;
-  if (claim.keptFrom === null) return 'the source has stopped keeping its changes';
+  if (claim.keptFrom === null)
+    return 'the source has stopped keeping its changes, because its slot was dropped or has passed max_slot_wal_keep_size';
   if (claim.keptFrom > progress.position) return 'the source has dropped changes that had not arrived';
   return claim.end < Math.max(progress.position, reached) ? RESTORED : null;
 };

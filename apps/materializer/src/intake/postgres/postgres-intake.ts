@@ -224,8 +224,10 @@ export class PostgresIntake {
     if (run === null || topic === undefined) return { isBehind: true, isExplained, refusal: null };
     const { status } = topic;
     if (status.state === 'following') return { isBehind: run.lag.isBehind, isExplained, refusal: null };
-    const waiting = run.lag.obstacle ?? 'the intake copies one table at a time, and has not begun yet';
-    return { isBehind: true, isExplained, refusal: status.state === 'copying' ? copyingText(status) : waiting };
+    const copy =
+      status.state === 'copying' ? copyingText(status) : 'the intake copies one table at a time, and has not begun yet';
+    // A copy waits for the stream, so whatever holds up the stream is the cause.
+    return { isBehind: true, isExplained, refusal: run.lag.obstacle ?? copy };
   }
 
   /** Names the topic's own view and its projections, as far as they have `onError: 'halt'`. */

@@ -3,6 +3,7 @@ import type { RowFilter } from '#view-files';
 import type { RecordInput } from '#wire';
 import type { CopiedKeys } from './copied-keys.js';
 import type { LeftOutRows } from './left-out-rows.js';
+import type { LookupBudget } from './lookup-budget.js';
 import { recordOf, type PostgresTarget } from './postgres-target.js';
 
 /** Beyond this many characters of awaited rows, the table is copied instead. */
@@ -23,6 +24,8 @@ export interface AdmittingTopic {
   readonly leftOut: LeftOutRows;
   /** Null unless the topic takes the stream's changes while its table is copied. */
   readonly copiedKeys: CopiedKeys | null;
+  /** Null unless the copy will make up for the rows that are not looked up. */
+  readonly lookupBudget: LookupBudget | null;
   /** The topic cannot have a change, so its table is copied. */
   miss(reason: string): void;
   stop(problem: string): void;
@@ -94,7 +97,7 @@ export class RowAdmission {
 
   /**
    * Completes an update whose former row the topic lacks. Resolves with null if the row is to have no entry, and with nothing if it is
-   * awaited. `upcoming` begins with this update, and has the next ones of its kind, whose rows are read by the same query.
+   * awaited or left to the copy. `upcoming` begins with this update, and has the next ones of its kind, whose rows are read by the same query.
    */
   async completeFromTable(
     key: string,
@@ -108,8 +111,13 @@ export class RowAdmission {
     const earlier = this.awaited.get(partial.formerKey);
     const mixed = earlier && this.complete(partial, earlier.text);
     if (earlier !== undefined && position >= earlier.exactFrom) return mixed;
-    if (!this.readAhead.has(partial)) this.read(upcoming);
-    const current = await this.readAhead.get(partial);
+    const { lookupBudget } = topic;
+    if (!this.readAhead.has(partial)) {
+      if (lookupBudget?.allows() === false) return this.endWait(key);
+      this.read(upcoming);
+    }
+    const lookup = this.readAhead.get(partial)!;
+    const current = await (lookupBudget?.spend(lookup) ?? lookup);
     if (current === undefined || (current !== null && 'flaw' in current)) return current;
     if (current?.isLater === false) return current.value;
     // The update's own version may belong in the topic although the present one does not, and no seal may follow without that version.

@@ -6,6 +6,7 @@ import type { StreamedTopic } from './change-writer.js';
 import type { CopiedKeys } from './copied-keys.js';
 import type { IntakeState, TopicState } from './intake-state.js';
 import { LeftOutRows } from './left-out-rows.js';
+import type { LookupBudget } from './lookup-budget.js';
 import type { PostgresTarget } from './postgres-target.js';
 import { RowAdmission } from './row-admission.js';
 import type { SealedTopic } from './seals.js';
@@ -76,6 +77,10 @@ export class RunTopic implements StreamedTopic, SealedTopic {
 
   get copiedKeys(): CopiedKeys | null {
     return this.stage.name === 'copying' ? this.stage.copy.keys : null;
+  }
+
+  get lookupBudget(): LookupBudget | null {
+    return this.stage.name === 'copying' ? this.stage.copy.lookupBudget : null;
   }
 
   get lacksChanges(): boolean {

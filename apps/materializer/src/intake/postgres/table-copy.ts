@@ -1,14 +1,26 @@
-import { TidelineError, exactJson, exactText, type SourceRow, type SourceSession, type TableSnapshot } from '#kernel';
+import {
+  TidelineError,
+  exactJson,
+  exactText,
+  type Clock,
+  type SourceRow,
+  type SourceSession,
+  type TableSnapshot,
+} from '#kernel';
 import type { RecordInput } from '#wire';
 import { BATCH_BYTES, bytesOf } from '../intake-target.js';
 import type { ChangeWriter } from './change-writer.js';
 import { CopiedKeys } from './copied-keys.js';
 import type { IntakeState } from './intake-state.js';
+import { LookupBudget } from './lookup-budget.js';
 import { AWAITS_ROW } from './row-admission.js';
 import type { RunTopic } from './run-topic.js';
 
 /** The stream, and with it each default read of the other topics, waits for a step of the copy. So a step has at most this many rows. */
 const STEP_ROWS_MAX = 2_000;
+
+/** Of the stream's time that the passes before it have kept free of lookups, each pass gives them this share more. So the passes come to an end. */
+const LOOKUP_SHARE = 0.25;
 
 /** The run that a copy belongs to. */
 export interface TableCopyRun {
@@ -19,6 +31,11 @@ export interface TableCopyRun {
    * @throws (rejects) only if the run ends
    */
   caughtUp(): Promise<number>;
+}
+
+export interface CopyParts {
+  readonly clock: Clock;
+  readonly say: (line: string) => void;
 }
 
 export type CopyWriter = Pick<ChangeWriter, 'betweenRounds'>;
@@ -38,7 +55,8 @@ const isSameRow = (one: string, other: string | null | undefined): boolean => {
  *
  *     1  feed       Wait for the stream to pass what has made the copy necessary. From then on, it appends the table's changes again.
  *     2  snapshot   Take it, and wait for the stream to pass it. Every later change of the stream is then newer than the snapshot.
- *     3  rows       Append the snapshot's rows, except those whose keys the stream has changed since step 1.
+ *     3  rows       Append the snapshot's rows, except those whose keys the stream has changed since step 1. If the stream had no
+ *                   time to look up the large values that such changes lack (lookup-budget.ts), make another pass from step 2.
  *     4  deletions  Delete the entries that neither the snapshot nor the stream has given.
  *     5  end        Store that the topic agrees with its table. Only then is it sealed, so no derived view shows a step before this one.
  *
@@ -52,12 +70,16 @@ export class TableCopy {
   recordsAppended = 0;
   /** Null unless the stream feeds the topic. */
   keys: CopiedKeys | null = null;
+  /** Null except during a pass. */
+  lookupBudget: LookupBudget | null = null;
+  private passes = 0;
   private failure: TidelineError | null = null;
 
   constructor(
     private readonly topic: RunTopic,
     private readonly run: TableCopyRun,
     private readonly writer: CopyWriter,
+    private readonly parts: CopyParts,
   ) {}
 
   /** @throws (rejects) the reason of `abandon`, and the errors of the snapshot, the view and the run */
@@ -68,15 +90,14 @@ export class TableCopy {
     target.onFull = (reason) => this.abandon(reason);
     try {
       const keys = await this.feed();
-      const snapshot = await run.session.snapshot(topic.follows.name);
-      await this.putRows(snapshot, keys).finally(() => snapshot.close());
+      const position = await this.makePasses(keys);
       await this.untilLookupsAreStreamed();
       if (keys.hasOutdatedEntries)
         for (const partition of target.partitions) await this.deleteOutdated(partition, keys);
       await this.step(async (timestamp) => {
         // After a failover, the bookmarks tell whether the topic has rows that the new server lacks.
-        await target.pass(snapshot.position, timestamp);
-        topic.copied(snapshot.position);
+        await target.pass(position, timestamp);
+        topic.copied(position);
         // The very next round must wait for room, since nothing would make up for a change that it drops.
         target.onFull = null;
         await run.state.save();
@@ -108,6 +129,26 @@ export class TableCopy {
     return keys;
   }
 
+  /** Resolves with the position of the last snapshot. */
+  private async makePasses(keys: CopiedKeys): Promise<number> {
+    const { name, origin } = this.topic.follows;
+    for (;;) {
+      const budget = new LookupBudget(this.parts.clock, 1 - (1 - LOOKUP_SHARE) ** ++this.passes);
+      this.lookupBudget = budget;
+      const snapshot = await this.run.session.snapshot(name);
+      await this.putRows(snapshot, keys).finally(() => snapshot.close());
+      if (!budget.hasRefused) {
+        this.lookupBudget = null;
+        return snapshot.position;
+      }
+      this.parts.say(
+        `table ${origin} is read once more for topic ${name}, since many updates during its copy have left out unchanged large values. REPLICA IDENTITY FULL avoids that`,
+      );
+      keys.forgetStream();
+      this.rowsRead = this.rowsLeftOut = 0;
+    }
+  }
+
   private async putRows(snapshot: TableSnapshot, keys: CopiedKeys): Promise<void> {
     await this.run.caughtUp();
     for (let page = await snapshot.next(); page.length > 0; page = await snapshot.next()) {
@@ -127,7 +168,8 @@ export class TableCopy {
       if (record?.value) rows.push({ key, text: value as string, record });
       else this.rowsLeftOut++;
     }
-    const stored = keys.hasOutdatedEntries ? await target.entries.all(rows.map(({ key }) => key)) : null;
+    const mayHaveEntries = keys.hasOutdatedEntries || this.passes > 1;
+    const stored = mayHaveEntries ? await target.entries.all(rows.map(({ key }) => key)) : null;
     const areChanged = rows.map(({ key, text }) => !isSameRow(text, stored?.get(key)));
     if (areChanged.includes(true)) await Promise.all(target.partitions.map((partition) => target.untilRoom(partition)));
     await this.step((timestamp) => {
