@@ -2,6 +2,7 @@ import { parse as parseArray } from 'postgres-array';
 import { exactJson, type ChangeSink, type FlawedRow, type FollowedTopic, type PartialRow } from '#kernel';
 import { OID } from './column-json.js';
 import type { Relation, StreamedTuple } from './pgoutput.js';
+import { layoutOf } from './table-baseline.js';
 import type { InspectedTable } from './table-inspector.js';
 import { TableRows, isUnreadable, usedColumnsOf, whyUnreadable, type Tuple } from './table-rows.js';
 import { columnOf, type TableShape } from './table-shapes.js';
@@ -19,6 +20,8 @@ export interface StreamedRow {
 /** Takes the rows of one relation for one topic. */
 export interface RowTaker {
   readonly topic: string;
+  /** False if only a new inspection can tell whether the relation's columns are those of the topic. */
+  readonly isLayoutInspected: boolean;
   /** Returns what the last inspection does not explain about the row, or null. Such a row is not taken. */
   doubtOf(streamed: StreamedRow): string | null;
   take(streamed: StreamedRow): void;
@@ -53,10 +56,13 @@ const hasColumns = (shape: TableShape, { columns }: Relation, allowed: readonly 
 
 export class TableTaker implements RowTaker {
   readonly topic: string;
+  readonly isLayoutInspected: boolean;
   private readonly rows: TableRows;
   private readonly hasKeys: boolean;
   /** The relation's columns are those of the topic in the transactions before this position. */
   private readonly hasColumnsUntil: number;
+  /** Before this position, a dropped column and a borrowed name can make up for each other's effect on a place. */
+  private readonly isAmbiguousUntil: number;
   private readonly enums: readonly {
     readonly place: number;
     readonly isArray: boolean;
@@ -75,7 +81,10 @@ export class TableTaker implements RowTaker {
       shape,
       relation.columns.map(({ name }) => name),
     );
-    const { places, former = { places: [], until: 0 } } = table.baseline!;
+    const { places, layout, alteredUntil = 0, former = { places: [], until: 0 } } = table.baseline!;
+    const streamedLayout = layoutOf(shape.table!, relation.columns);
+    this.isLayoutInspected = streamedLayout === layout || former.layouts?.includes(streamedLayout) === true;
+    this.isAmbiguousUntil = this.isLayoutInspected ? 0 : Math.min(former.until, alteredUntil);
     const formerUntil = hasColumns(shape, relation, [places, ...former.places]) ? former.until : 0;
     this.hasColumnsUntil = hasColumns(shape, relation, [places]) ? Infinity : formerUntil;
     this.hasKeys = shape.table!.kind === 'p' || logsKeys(shape, relation);
@@ -92,7 +101,8 @@ export class TableTaker implements RowTaker {
 
   /** A partition or a label can come and go between two inspections, and then only the stream shows that it has existed. */
   doubtOf({ row, partition, transaction }: StreamedRow): string | null {
-    if (transaction.position >= this.hasColumnsUntil) return 'its columns have changed';
+    if (transaction.position >= this.hasColumnsUntil || transaction.position < this.isAmbiguousUntil)
+      return 'its columns have changed';
     if (!this.hasKeys) return 'its replica identity has changed';
     if (partition !== null) {
       const since = this.table.baseline!.parts[partition.oid]?.[2] ?? Infinity;
@@ -166,5 +176,5 @@ export const outboxTakerOf = (
     const json = isBytes ? Buffer.from(text.slice('\\x'.length), 'hex').toString() : text;
     sink.change({ topic, key: row![key] || null, type: row![type] ?? undefined, value: json });
   };
-  return { topic, doubtOf: () => null, take };
+  return { topic, isLayoutInspected: true, doubtOf: () => null, take };
 };

@@ -21,6 +21,12 @@ const CHANGES = {
   key: 'its key has changed',
 } as const;
 
+interface FormerColumns {
+  readonly places: readonly (readonly number[])[];
+  readonly layouts?: readonly (string | undefined)[];
+  readonly until: number;
+}
+
 export interface Baseline {
   readonly fingerprint: string;
   readonly digests: Readonly<Record<keyof typeof CHANGES, string>>;
@@ -28,8 +34,12 @@ export interface Baseline {
   readonly columnVersions: string;
   /** The `streamPlaceOf` each used column. */
   readonly places: readonly number[];
-  /** The places that they had before other columns were dropped. Rows from before the position `until` may still have those. */
-  readonly former?: { readonly places: readonly (readonly number[])[]; readonly until: number } | undefined;
+  /** The `layoutOf` the table's columns. */
+  readonly layout?: string;
+  /** The places and layouts from before other columns were dropped. Rows from before the position `until` may still have those. */
+  readonly former?: FormerColumns | undefined;
+  /** Before this position, a used column was altered, and so another column may have had its name for a while. */
+  readonly alteredUntil?: number | undefined;
   readonly labelVersions: readonly string[];
   /** The parts by their oids. A part was empty at the position `since`, so the stream can have no earlier row of it. */
   readonly parts: Readonly<Record<number, readonly [link: string, file: number, since: number, toast: number]>>;
@@ -55,6 +65,12 @@ const streamPlaceOf = ({ columns }: CatalogTable, column: Column): number =>
 
 /** Returns what the topic's zone adds to a hash. A topic in UTC adds nothing, so it has the hashes that earlier releases have stored. */
 const zonePartOf = ({ topic }: TableShape): string[] => (zoneOf(topic) === null ? [] : [topic.timeZone!]);
+
+/** Returns the digest of these columns' names, in their order. The table's generated ones do not count here either. */
+export const layoutOf = (table: CatalogTable, columns: readonly { readonly name: string }[]): string => {
+  const generated = new Set(table.columns.filter(({ isGenerated }) => isGenerated).map(({ name }) => name));
+  return digestOf(columns.map(({ name }) => name).filter((name) => !generated.has(name)));
+};
 
 /** The first fingerprint is the one that 0.5.0 computes, so that an upgrade neither copies a table nor reports a gap. */
 const firstFingerprintOf = (shape: TableShape, table: CatalogTable): string => {
@@ -86,6 +102,7 @@ export const firstBaselineOf = (shape: TableShape, table: CatalogTable): Baselin
     },
     columnVersions: digestOf(used.map(({ version }) => version)),
     places: used.map((column) => streamPlaceOf(table, column)),
+    layout: layoutOf(table, table.columns),
     labelVersions: [...new Set(used.flatMap(({ labelVersions }) => labelVersions))],
     parts: Object.fromEntries(table.parts.map(({ oid, link, file, toast }) => [oid, [link, file, 0, toast] as const])),
     key: {
@@ -139,7 +156,16 @@ const changeOfInserts = ({ before }: Comparison, table: CatalogTable, { emptiedB
 const formerOf = ({ before, now }: Comparison, position: number): Baseline['former'] =>
   before.places.join() === now.places.join()
     ? before.former && { ...before.former, until: Math.min(before.former.until, position) }
-    : { places: [before.places, ...(before.former?.places ?? [])], until: Number.MAX_SAFE_INTEGER };
+    : {
+        places: [before.places, ...(before.former?.places ?? [])],
+        layouts: [before.layout, ...(before.former?.layouts ?? [])],
+        until: Number.MAX_SAFE_INTEGER,
+      };
+
+const alteredUntilOf = ({ before, now }: Comparison, position: number): number | undefined =>
+  before.columnVersions === now.columnVersions
+    ? before.alteredUntil && Math.min(before.alteredUntil, position)
+    : Number.MAX_SAFE_INTEGER;
 
 /** Returns the baseline that follows `before`, and the change that has given it a new fingerprint. `now` is the table's `firstBaselineOf`. */
 export const nextBaselineOf = (
@@ -161,7 +187,13 @@ export const nextBaselineOf = (
     table!.parts.map(({ oid, link, file, toast }) => [oid, [link, file, sinceOf(oid), toast] as const]),
   );
   return {
-    baseline: { ...now, fingerprint: before.fingerprint, parts, former: formerOf(comparison, evidence.position) },
+    baseline: {
+      ...now,
+      fingerprint: before.fingerprint,
+      parts,
+      former: formerOf(comparison, evidence.position),
+      alteredUntil: alteredUntilOf(comparison, evidence.position),
+    },
     change,
   };
 };

@@ -35,6 +35,8 @@ export class TopicChanges implements PgoutputListener {
   reached = 0;
   private transaction: StreamedRow['transaction'] | null = null;
   private readonly relations = new Map<number, Relation>();
+  /** The relations that an inspection has come after. With a list of columns in the publication, their layouts never are the table's. */
+  private readonly inspected = new WeakSet<Relation>();
   /** The relation that was described after the last change. Before a partition's row, that is the partition. */
   private described: Relation | null = null;
   private readonly takers = new Map<number, { readonly basis: Inspected; readonly all: readonly RowTaker[] }>();
@@ -83,11 +85,14 @@ export class TopicChanges implements PgoutputListener {
       for (const { topic } of this.takersOf(partition.oid))
         sink.miss(topic, 'its table was a partition of another one');
     const takers = this.takersOf(oid);
-    if (takers.every((taker) => taker.doubtOf(streamed) === null)) {
+    const relation = this.relations.get(oid)!;
+    const isKnown = takers.every(({ isLayoutInspected }) => isLayoutInspected) || this.inspected.has(relation);
+    if (isKnown && takers.every((taker) => taker.doubtOf(streamed) === null)) {
       for (const taker of takers) taker.take(streamed);
       return;
     }
     if (transaction.position < inspector.last.position) return this.takeOrMiss(oid, streamed);
+    this.inspected.add(relation);
     return lookups
       .untilVisible([transaction.xid])
       .then(() => sink.inspect())

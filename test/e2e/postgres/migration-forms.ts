@@ -147,6 +147,8 @@ export const OF_PLAIN: readonly Form[] = [
   [`alter table t rename early to late; ${WRITE}`, 'follows'],
   [SWAP, 'copies'],
   [`${SWAP}; ${WRITE}; ${SWAP}`, 'copies'],
+  [`alter table t drop early; ${SWAP}; ${WRITE}; ${SWAP}`, 'copies'],
+  [`${WRITE}; alter table t drop early, alter n set default 2; update t set n = n + 1`, 'follows'],
   [
     `alter table t rename n to x; alter table t add n amount default 0; ${WRITE}; alter table t drop n; alter table t rename x to n`,
     'copies',
