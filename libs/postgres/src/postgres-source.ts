@@ -33,6 +33,7 @@ const WATCH_EVERY_MS = 100;
 const LOOKS_UNREPORTED = 10;
 const STREAM_POLL_MS = 2;
 const UNDEFINED_FILE = '58P01';
+const NO_FREE_SLOT = '53400';
 
 const SERVER = `
   select current_setting('server_version_num') as version, getdatabaseencoding() as encoding,
@@ -195,7 +196,10 @@ class PostgresSession implements SourceSession {
       return new CopiedTable(connection, shape, lsnOf(point!));
     } catch (thrown) {
       connection.close();
-      throw thrown;
+      if (sqlStateOf(thrown) !== NO_FREE_SLOT) throw thrown;
+      const text =
+        'it needs a further replication slot for a moment, and all are in use. Drop one that is unused, or raise max_replication_slots';
+      throw new TidelineError('not-ready', text, { cause: thrown });
     }
   }
 

@@ -143,6 +143,18 @@ const untilRows = (db: FollowedDatabase): Promise<void> =>
     expect(await db.rows('orders')).toEqual({ 2: { n: 1 } });
   });
 
+  test('is told which setting to raise when no slot is free for a copy, which goes on once one is', async () => {
+    await db.sql(ORDERS);
+    await db.follow([orders]);
+    await untilRows(db);
+    await db.sql(`select pg_create_physical_replication_slot('spare' || n) from generate_series(1,
+      current_setting('max_replication_slots')::int - (select count(*) from pg_replication_slots)::int) n`);
+    await db.sql('alter table orders alter n type bigint');
+    await db.untilProblem(/copy of table orders .* raise max_replication_slots/);
+    await db.sql("select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name like 'spare%'");
+    await untilRows(db);
+  });
+
   test('is not advised to drop the slot of another database', async () => {
     await db.sql(ORDERS);
     await db.server.sql(`select pg_create_logical_replication_slot($1, 'pgoutput')`, [db.slot]);

@@ -53,7 +53,8 @@ import { isOrdinaryFunction } from './upgrade.js';
  * - A filter that has stopped its topic does so until the node restarts. An endless one first holds up the node for five seconds.
  * - PostgreSQL leaves unchanged large values, from about 2 kB on, out of an update. If the topic lacks that row, the node reads it from the
  *   table, and all followed topics wait for that. It takes a table snapshot if a lock blocks that query for ten seconds.
- *   `REPLICA IDENTITY FULL` avoids those queries.
+ *   During a table snapshot, any topic can lack such a row. The node then spends only a share of its time on those queries, and reads the
+ *   table once more for the rest. `REPLICA IDENTITY FULL` avoids all that.
  *
  * `keys: 'fields'` gives each part of the key the form that a field of that column has, so that a join by a foreign key finds its row. A time
  * is then in ISO form, `bytea` in Base64, a boolean `true` or `false`, and `citext` in lower case. The `numeric` 7.50 is `7.5`, unless the

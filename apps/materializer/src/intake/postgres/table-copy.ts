@@ -19,7 +19,7 @@ import type { RunTopic } from './run-topic.js';
 /** The stream, and with it each default read of the other topics, waits for a step of the copy. So a step has at most this many rows. */
 const STEP_ROWS_MAX = 2_000;
 
-/** Of the stream's time that the passes before it have kept free of lookups, each pass gives them this share more. So the passes come to an end. */
+/** The first pass gives lookups this share of the stream's time. Later passes give them more, 44 %, 58 % and so on, so that the passes end. */
 const LOOKUP_SHARE = 0.25;
 
 /** The run that a copy belongs to. */
@@ -97,6 +97,8 @@ export class TableCopy {
       await this.step(async (timestamp) => {
         // After a failover, the bookmarks tell whether the topic has rows that the new server lacks.
         await target.pass(position, timestamp);
+        // The stream can tell of a missed change at any time, and not only in a round.
+        if (this.failure !== null) return;
         topic.copied(position);
         // The very next round must wait for room, since nothing would make up for a change that it drops.
         target.onFull = null;
