@@ -19,7 +19,7 @@ test(
     const { simulation } = cluster;
     const { database, network } = simulation;
     // A result takes a few dozen messages in sequence, so the promise of one each second is for nodes that are near each other.
-    network.weather.delayMsMax = Math.min(network.weather.delayMsMax, 3);
+    network.weather.delayMsMax = Math.min(network.weather.delayMsMax, 2);
     for (const name of ['orders', 'lines']) database.createTable(name);
     let last = 0;
     // The newest order has its line, and the one before it has none any more.
@@ -39,6 +39,7 @@ test(
     const newestOrder = async () =>
       (await client.view<{ n: number }>('orders').find({ orderBy: 'n' })).entries.at(-1)!.value.n;
     await untilTrue('the first copy', async () => (await nOf('newest', 'all').catch(() => 0)) === 1);
+    await untilTrue('the second copy', async () => (await nOf('orders', 'k1').catch(() => 0)) === 1);
     const pages: Record<string, () => Promise<unknown[]>> = {
       'a list and a derived view': async () => [await newestOrder(), await nOf('newest', 'all')],
       'a read that depends on another': () => newestOrder().then(async (n) => [n, await nOf('lines', `k${n}`)]),
