@@ -37,7 +37,7 @@ export class ClientProperties {
     this.file = new PropertiesFile(path);
   }
 
-  /** What `access` and `registry` have found: settings that turn off a check of TLS, or that are not used. */
+  /** `access` and `registry` add a warning for each setting that turns off a check of TLS, or that is not used. */
   get warnings(): string[] {
     return [...this.file.warnings];
   }

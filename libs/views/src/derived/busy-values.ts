@@ -32,7 +32,7 @@ const isBusier = (one: BusyValue, other: BusyValue | null): boolean =>
 export class BusyValues {
   /** The value with the most pairs at the last `count`; null if none is busy. */
   busiest: BusyValue | null = null;
-  /** The same among the runaways. */
+  /** The runaway with the most pairs at the last `count`; null if no value is beyond the limit. */
   runaway: BusyValue | null = null;
   private readonly busyPairs: number;
   private busy = new Map<string, BusyValue>();

@@ -2,7 +2,7 @@ import { HashSet } from '#views';
 
 type Key = string | Uint8Array;
 
-/** What the copy of a table and the stream know of each other's keys, while both write to the topic (table-copy.ts). */
+/** The copy of a table and the stream both write to the topic (table-copy.ts). This class notes the keys that each has written, so that neither undoes the other's work. */
 export class CopiedKeys {
   private ofStream = new HashSet();
   /** The keys whose entries the copy or the stream has made right. Null if the topic has no entry from before the copy. */

@@ -13,7 +13,7 @@ export class IntakeLag {
     retainedBytes: null,
   };
   warnings: SourceFigures['warnings'] = [];
-  /** What kept the source from sending its changes at the last figures, or null. */
+  /** The reason for which the source held its changes back at the last figures, such as a stopped standby; null if it did not. */
   obstacle: string | null = null;
   /** When the last figures that found the intake current arrived, by the monotonic clock. */
   private currentAtMs: number = -Infinity;
