@@ -32,9 +32,14 @@ export class HoldRequests {
     return new Promise((resolve) => request.waiters.push(resolve));
   }
 
+  /** Whether this is the view of a topic that follows PostgreSQL, so that `holdIntake` can hold its changes. */
+  isFollowed(view: string): boolean {
+    return IntakeHold.topicsOf(this.parts.router).includes(view);
+  }
+
   /** Joins a hold on PostgreSQL's intake that is asked for after this tick. Returns null if the cluster follows no PostgreSQL. */
   holdIntake(views: readonly string[], busyViews: readonly string[], notBefore: number): IntakeHold | null {
-    if (!IntakeHold.isOffered(this.parts.router)) return null;
+    if (IntakeHold.topicsOf(this.parts.router).length === 0) return null;
     while (this.lastIntakeHold?.join(views, busyViews, notBefore) !== true)
       this.lastIntakeHold = new IntakeHold(this.parts);
     return this.lastIntakeHold;

@@ -37,10 +37,12 @@ export class IntakeHold implements AnswerTimes {
     });
   }
 
-  /** Whether the cluster has anything to hold. */
-  static isOffered({ description }: GatewayRouter): boolean {
-    if (description === null || description.level < LEVEL_OF.liveMoments) return false;
-    return description.topics.some(({ intake }) => intake !== undefined && intake !== KAFKA_INTAKE);
+  /** Returns the topics whose intake the cluster can hold. */
+  static topicsOf({ description }: GatewayRouter): string[] {
+    if (description === null || description.level < LEVEL_OF.liveMoments) return [];
+    return description.topics.flatMap(({ name, intake }) =>
+      intake === undefined || intake === KAFKA_INTAKE ? [] : name,
+    );
   }
 
   /** Takes a further user, unless the hold was asked for without its views, or before `notBefore`. Each user must call `release` once. */

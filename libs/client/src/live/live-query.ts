@@ -38,7 +38,7 @@ interface Overtaking {
   sinceMs: number;
   /** The watches that have reported the changes. */
   readonly watches: Set<SharedWatch>;
-  /** Whether fetching ahead has not been enough. */
+  /** Whether fetching ahead is not enough. */
   needsHold: boolean;
   /** Whether the function's own reads have been overtaken, and it is quick enough to run within a hold. */
   runsInHold: boolean;
@@ -195,7 +195,9 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
     const nowMs = clock.monotonicMs();
     for (const { watch } of run.outdated) overtaking.watches.add(watch);
     overtaking.sinceMs = Math.min(overtaking.sinceMs, nowMs);
-    overtaking.needsHold = this.fetchesAhead;
+    // Each default read of a followed topic lets newer transactions in, so fetching ahead without a hold would only lose time.
+    const isFollowed = ({ view, watches }: SharedWatch): boolean => watches.holds.isFollowed(view);
+    overtaking.needsHold = this.fetchesAhead || [...overtaking.watches].some(isFollowed);
     this.fetchesAhead = true;
     const isStarved = nowMs - overtaking.sinceMs >= OVERTAKEN_SECONDS_MAX * 1000;
     if (isStarved) warnings.overtaken(viewsOf(overtaking.watches), OVERTAKEN_SECONDS_MAX);

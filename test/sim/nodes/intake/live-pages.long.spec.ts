@@ -19,7 +19,7 @@ test(
     const { simulation } = cluster;
     const { database, network } = simulation;
     // A result takes a few dozen messages in sequence, so the promise of one each second is for nodes that are near each other.
-    network.weather.delayMsMax = Math.min(network.weather.delayMsMax, 2);
+    network.weather.delayMsMax = Math.min(network.weather.delayMsMax, 3);
     for (const name of ['orders', 'lines']) database.createTable(name);
     let last = 0;
     // The newest order has its line, and the one before it has none any more.
