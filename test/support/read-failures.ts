@@ -16,19 +16,13 @@ interface Series {
   unnamed: { readonly atMs: number; readonly problems: Cluster['problems'] } | null;
 }
 
-export interface ReadFailuresOptions {
-  problems(): Promise<Cluster['problems']>;
-  /** For each view, the other words by which a problem may name it: its sources, or their intake. */
-  readonly causes?: Readonly<Record<string, readonly string[]>>;
-}
-
 /** Checks that the status names a view, with a reason, whenever its default reads have failed for over half a minute. */
 export class ReadFailures {
   /** How often the status has named a view as it must. */
   explained: number = 0;
   private readonly series: Map<string, Series> = new Map();
 
-  constructor(private readonly options: ReadFailuresOptions) {}
+  constructor(private readonly problems: () => Promise<Cluster['problems']>) {}
 
   answered(view: string): void {
     this.series.delete(view);
@@ -50,10 +44,9 @@ export class ReadFailures {
       assert.fail(
         `default reads of ${view} have failed for ${Math.round(nowMs - series.sinceMs)} ms (${error}), and the status has only ${JSON.stringify(unnamed.problems)}`,
       );
-    const problems = await this.options.problems().catch(() => null);
+    const problems = await this.problems().catch(() => null);
     if (problems === null) return;
-    const names = [view, ...(this.options.causes?.[view] ?? [])];
-    const naming = new RegExp(`(?<![\\w-])(${names.join('|')})(?![\\w-])`);
+    const naming = new RegExp(`(?<![\\w-])${view}(?![\\w-])`);
     if (problems.some(({ code, detail }) => REASONS.test(code) && naming.test(detail))) this.explained++;
     else series.unnamed ??= { atMs: performance.now(), problems };
   }

@@ -69,7 +69,9 @@ export class LagWatch {
     return this.owner.suspects.flatMap((suspect) => {
       const { sinceMs = this.runningMs, error = null } = this.suspicions.get(suspect.id) ?? {};
       const ageMs = this.runningMs - sinceMs;
-      const hasOwnProblem = error !== null && (isLasting(error) || EXPLAINED_CODES.includes(error.code));
+      // A view that refuses reads for good has a problem with its name. The problem of a stopped intake names no views.
+      const isStopped = error !== null && isLasting(error) && suspect.isIntake !== true;
+      const hasOwnProblem = isStopped || (error !== null && EXPLAINED_CODES.includes(error.code));
       const isFailing = ageMs >= REPORTED_AFTER_MS && suspect.isExplained !== true && !hasOwnProblem;
       if (!isFailing && suspect.isFarBehind !== true) return [];
       return { suspect, failingMs: isFailing ? ageMs : null, reason: suspect.reason(error) };

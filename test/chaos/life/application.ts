@@ -39,7 +39,7 @@ export class Application implements Surroundings {
   readonly rng: Rng;
   /** What the tails and groups have got, by the reader's name. */
   readonly readings = new Map<string, Reading>();
-  readonly readFailures: ReadFailures = new ReadFailures({ problems: () => this.problems() });
+  readonly readFailures: ReadFailures = new ReadFailures(() => this.problems());
   private readonly closing = new AbortController();
   readonly signal = this.closing.signal;
   private readonly following: Promise<unknown>;

@@ -9,19 +9,12 @@ import { problemsOf } from './bank.js';
 /** A stream that stands for this long makes reads fail from their first timeout on, and for more than half a minute. */
 const HELD_MS = 55_000;
 const UNANSWERED_MS_MAX = HELD_MS + 30_000;
-/** A problem of the whole intake names no topic. */
-const INTAKE = 'the intake of';
-const CAUSES = {
-  ...Object.fromEntries(['orders', 'even', 'payments', 'mails'].map((topic) => [topic, [INTAKE]])),
-  totals: [INTAKE, 'payments'],
-  paid: [INTAKE, 'orders', 'payments'],
-};
 
 type ReadNode = Pick<NodeProcess, 'url' | 'basePort'>;
 
 /** Resolves with the entries of the first answer. @throws (rejects) if the status does not explain a long wait for it */
 export const firstEntriesOf = async ({ url, basePort }: ReadNode, view: string): Promise<Record<string, unknown>> => {
-  const failures = new ReadFailures({ problems: () => problemsOf(basePort), causes: CAUSES });
+  const failures = new ReadFailures(() => problemsOf(basePort));
   let body: { entries?: { key: string; value: unknown }[] } = {};
   const isAnswered = async (): Promise<boolean> => {
     const beganMs = performance.now();

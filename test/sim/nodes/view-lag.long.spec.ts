@@ -8,7 +8,7 @@ import { untilTrue } from '../../support/until-true.js';
 import { startOneNode } from './features/one-node.js';
 import { Site } from './follow/site.js';
 import { Scene } from './intake/scene.js';
-import { POSTGRES } from './intake/shop.js';
+import { POSTGRES, SHOP_VIEWS } from './intake/shop.js';
 import { ask, call } from './rest-calls.js';
 import { onSeededNodes, type SeededCluster } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
@@ -303,16 +303,34 @@ test(
   }),
 );
 
-test(
-  'a stopped intake has no second problem, also if its views are read',
+const STOPPED = 'the intake has stopped, and its own problem in the status says why';
+
+test.each<[string, (scene: Scene, node: SeededNode) => unknown, RegExp]>([
+  [
+    'the database is down',
+    ({ shop: { database } }) => Object.assign(database, { isDown: true }).breakSessions(),
+    /topics (\w+, ){4}\w+ have .* holds up views .*totals/,
+  ],
+  [
+    'the node has no --postgres',
+    async ({ cluster }, node) => node.stop().then(() => cluster.ready([cluster.launch(node.name, 0, [], SHOP_VIEWS)])),
+    /topics (\w+, ){4}\w+ have .* holds up views .*totals/,
+  ],
+  [
+    'one table has a problem',
+    ({ shop }) => (shop.database.table('owners').problem = 'the role may not read owners'),
+    /topic owners has .* holds up views .*mail-counts/,
+  ],
+])('the views behind a stopped intake are named in one problem beside its own, if %s', (_cause, stop, named) =>
   onSeededNodes(async (cluster) => {
     const scene = new Scene(cluster);
     const [node] = await scene.start({ nodes: 1 });
-    scene.shop.database.isDown = true;
-    scene.shop.database.breakSessions();
-    await scene.readAll();
-    await expectNamed(node, expect.stringMatching(/^intake-stopped: /));
-  }),
+    await stop(scene, node);
+    await pause(NAMED_WITHIN_MS);
+    const problems = (await problemsOf(node)).filter((each) => !each.startsWith('postgres-missing: '));
+    expect(problems.toSorted()).toEqual([expect.stringMatching(/^intake-stopped: /), expect.stringMatching(named)]);
+    expect(problems).toContainEqual(expect.stringContaining(`so default reads fail: ${STOPPED}`));
+  })(),
 );
 
 test(
@@ -342,7 +360,7 @@ test(
     const problems = [
       { code: 'view-lag', detail: 'view last-orders has been behind' },
     ] as unknown as Cluster['problems'];
-    const failures = new ReadFailures({ problems: async () => problems });
+    const failures = new ReadFailures(async () => problems);
     const fail = async (view: string, times: number): Promise<void> => {
       for (let left = times; left > 0; left--)
         await failures.failed(view, performance.now(), 'timeout').then(() => pause(9_000));

@@ -34,6 +34,13 @@ const ANSWER_SLACK_MS = 200;
 const CHANGE_TIMEOUT_MS = 10_000;
 const LOOK_EVERY_MS = 1_000;
 const LOOKS_PER_PROGRESS = 5;
+const SEE_PROBLEM = 'the intake has stopped, and its own problem in the status says why';
+
+/** A topic, and the kind of source that it follows. */
+interface BoundTopic {
+  readonly name: string;
+  readonly intake: string;
+}
 
 /** Returns the topic whose leader runs the intake of the given topic. All topics that follow PostgreSQL share one intake. */
 const runnerTopicOf = (topic: string, source?: string): string => (source === KAFKA_INTAKE ? topic : INTAKE_TOPIC);
@@ -103,33 +110,26 @@ export class Intake {
   }
 
   get problems(): NodeProblem[] {
-    const { cluster, node } = this.parts;
-    const description = cluster.describe();
-    const lacks = description.topics.flatMap(({ name, intake }) => {
-      if (intake === undefined || runnerOf(description, runnerTopicOf(name, intake)) !== node) return [];
-      if (intake === KAFKA_INTAKE) return this.kafka?.names(name) ? [] : this.lackOfKafka(name);
-      return this.postgres === null ? this.lackOfSource : [];
-    });
+    const lacks = this.topicsRunHere.flatMap((topic) => this.lackOf(topic) ?? []);
     const stops = [...new Set(lacks)].map((detail): NodeProblem => ({ code: 'intake-stopped', view: '', detail }));
     return [...stops, ...(this.postgres?.problems ?? []), ...(this.kafka?.problems ?? [])];
   }
 
-  /** The topics whose intakes this node runs, and that may lack changes. */
+  /** The topics whose intakes this node runs, and that may lack changes. A stopped intake counts too, since its own problem names no views. */
   get suspects(): LagSuspect[] {
-    const description = this.parts.cluster.describe();
-    return description.topics.flatMap(({ name, intake }) => {
-      if (intake === undefined || runnerOf(description, runnerTopicOf(name, intake)) !== this.parts.node) return [];
+    return this.topicsRunHere.flatMap((topic) => {
+      const { name, intake } = topic;
+      const suspect = { name, id: `intake of ${name}`, isIntake: true };
+      if (this.lackOf(topic) !== null) return { ...suspect, probe: null, reason: () => SEE_PROBLEM };
       const follower = intake === KAFKA_INTAKE ? this.kafka?.runningOf(name) : this.postgres?.followerOf(name);
       if (follower === undefined) return [];
-      const { isBehind, isExplained, refusal } = follower.lag;
+      const { isBehind, hasProblem, refusal } = follower.lag;
       if (!isBehind && !this.undrained.has(name)) return [];
       return {
-        name,
-        id: `intake of ${name}`,
-        isIntake: true,
-        isExplained,
+        ...suspect,
         probe: refusal === null ? (timeoutMs) => this.drain(name, follower, timeoutMs) : null,
-        reason: (error) => refusal ?? error?.message ?? 'the intake is catching up with its source',
+        reason: (error) =>
+          hasProblem ? SEE_PROBLEM : (refusal ?? error?.message ?? 'the intake is catching up with its source'),
       };
     });
   }
@@ -210,6 +210,21 @@ export class Intake {
     };
     let cancel = scheduler.after(LOOK_EVERY_MS, look);
     return () => cancel();
+  }
+
+  private get topicsRunHere(): BoundTopic[] {
+    const description = this.parts.cluster.describe();
+    return description.topics.flatMap(({ name, intake }) =>
+      intake !== undefined && runnerOf(description, runnerTopicOf(name, intake)) === this.parts.node
+        ? { name, intake }
+        : [],
+    );
+  }
+
+  /** Says which option this node lacks to run the topic's intake; null if it lacks none. */
+  private lackOf({ name, intake }: BoundTopic): string | null {
+    if (intake === KAFKA_INTAKE) return this.kafka?.names(name) ? null : this.lackOfKafka(name);
+    return this.postgres === null ? this.lackOfSource : null;
   }
 
   private get lackOfSource(): string {

@@ -5,7 +5,7 @@ export interface FollowerLag {
   /** Whether the topic may lack changes that are older than a moment. */
   readonly isBehind: boolean;
   /** Whether the status has a problem of the intake that says why. */
-  readonly isExplained: boolean;
+  readonly hasProblem: boolean;
   /** Why default reads are refused at once, or null. */
   readonly refusal: string | null;
 }

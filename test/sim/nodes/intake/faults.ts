@@ -198,6 +198,12 @@ export const LONG_FAULTS: Readonly<Record<string, Fault>> = {
     await pause(LONG_OUTAGE_MS);
     for (const { source } of running) source!.isCut = false;
   },
+  'long outage': async ({ shop: { database } }) => {
+    database.isDown = true;
+    database.breakSessions();
+    await pause(LONG_OUTAGE_MS);
+    database.isDown = false;
+  },
   'long stuck view': async ({ running, simulation }) => {
     const view = simulation.pick(['accounts', 'inboxes', 'stream.named']);
     const releases = running.map((node) => node.holdView(view));

@@ -15,27 +15,15 @@ const RECOVERY_MS_MAX = 90_000;
 /** The last window has closed after this time. */
 const CLOSING_MS = 3_000;
 
-/** A problem of the whole intake names no topic. */
-const INTAKE = 'the intake of';
-const CAUSES = {
-  accounts: [INTAKE],
-  anns: [INTAKE],
-  cards: [INTAKE, 'accounts'],
-  totals: [INTAKE, 'accounts'],
-  inboxes: [INTAKE, 'mails'],
-  'mail-counts': [INTAKE, 'mails', 'owners', 'named'],
-};
-
 /** A cluster that follows the shop's database. */
 export class Scene {
   readonly simulation: Simulation;
   readonly shop: Shop;
   /** How often each kind of read was answered, and how many reads have failed. */
   readonly counts: Record<string, number> = {};
-  readonly readFailures: ReadFailures = new ReadFailures({
-    problems: async () => (await call<Cluster>(this.running[0], '/v1/cluster')).problems,
-    causes: CAUSES,
-  });
+  readonly readFailures: ReadFailures = new ReadFailures(
+    async () => (await call<Cluster>(this.running[0], '/v1/cluster')).problems,
+  );
 
   constructor(readonly cluster: SeededCluster) {
     this.simulation = cluster.simulation;

@@ -111,7 +111,7 @@ export class TopicIntake implements TopicFollower {
 
   get lag(): FollowerLag {
     const isBehind = !this.loop.run?.passes || (this.lagMs ?? 0) > USUAL_LAG_MS;
-    return { isBehind, isExplained: this.problem !== null, refusal: null };
+    return { isBehind, hasProblem: this.problem !== null, refusal: null };
   }
 
   drain(timeoutMs: number): Promise<IntakeDrainAnswer> {

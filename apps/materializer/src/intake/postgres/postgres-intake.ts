@@ -220,14 +220,14 @@ export class PostgresIntake {
   private lagOf(name: string): FollowerLag {
     const run = this.loop.run?.isFollowing ? this.loop.run : null;
     const topic = run?.topicNamed(name);
-    const isExplained = this.stoppage !== null || Boolean(this.shown?.topicNamed(name)?.problem);
-    if (run === null || topic === undefined) return { isBehind: true, isExplained, refusal: null };
+    const hasProblem = this.stoppage !== null || Boolean(this.shown?.topicNamed(name)?.problem);
+    if (run === null || topic === undefined) return { isBehind: true, hasProblem, refusal: null };
     const { status } = topic;
-    if (status.state === 'following') return { isBehind: run.lag.isBehind, isExplained, refusal: null };
+    if (status.state === 'following') return { isBehind: run.lag.isBehind, hasProblem, refusal: null };
     const copy =
       status.state === 'copying' ? copyingText(status) : 'the intake copies one table at a time, and has not begun yet';
     // A copy waits for the stream, so whatever holds up the stream is the cause.
-    return { isBehind: true, isExplained, refusal: run.lag.obstacle ?? copy };
+    return { isBehind: true, hasProblem, refusal: run.lag.obstacle ?? copy };
   }
 
   /** Names the topic's own view and its projections, as far as they have `onError: 'halt'`. */
