@@ -35,9 +35,9 @@ export const pgNumber = z.union(
 );
 
 /**
- * A time as a Date, which drops the microseconds. A date is its midnight in UTC, and a timestamp without a zone is taken
- * as UTC, so read them with getUTCFullYear and the like. Infinity and the years outside of 1 to 9999 are errors.
- * Compare two of them with <, or by getTime(): === asks whether they are the same object.
+ * A time as a Date, which drops the microseconds. A date is its midnight in UTC, so read it with getUTCFullYear and the
+ * like. A timestamp is taken as UTC, unless its topic has a timeZone. Infinity and the years outside of 1 to 9999 are
+ * errors. Compare two of them with <, or by getTime(): === asks whether they are the same object.
  */
 export const pgDate = z
   .unknown()
