@@ -34,7 +34,8 @@ const probeOf = async (log: LogView, { served, source }: PartitionStart, timeout
   const request = { partition: source.partition, timeoutMs };
   const { release } = await log.whenApplied(request, offset || null, ({ streamTime, view }) => {
     const awaited = offset ?? view.offset;
-    return { release: (): Promise<void> | undefined => streamTime?.release(awaited, timeoutMs) };
+    // Probes may go on for hours, in which a read's many marks would fill the log.
+    return { release: (): Promise<void> | undefined => streamTime?.release(awaited, timeoutMs, { onlyWaits: true }) };
   });
   await release();
 };

@@ -156,7 +156,7 @@ export class Timekeeper implements StreamTime {
     return isTimeBehind || (stream.waiting.firstOffset <= offset && this.declared.behindMs === 0);
   }
 
-  async release(offset: Offset, timeoutMs: number): Promise<void> {
+  async release(offset: Offset, timeoutMs: number, { onlyWaits } = { onlyWaits: false }): Promise<void> {
     const { hosted, host, stream } = this;
     const untilMs = host.clock.monotonicMs() + timeoutMs;
     for (let attempts = 0; this.lacks(offset) && !hosted.isClosed; attempts++) {
@@ -168,7 +168,7 @@ export class Timekeeper implements StreamTime {
         const why = this.holdup.reason || (hosted.lastingStall ?? 'its events wait');
         throw new TidelineError('not-ready', `view ${hosted.source.view}, partition ${hosted.partition}: ${why}`);
       }
-      if (!stream.passage.isCatchingUp) await this.advance({ wanted, isForRead: true });
+      if (!onlyWaits && !stream.passage.isCatchingUp) await this.advance({ wanted, isForRead: true });
     }
   }
 
