@@ -16,4 +16,5 @@ export {
   type ViewStateEntry,
 } from './reads/view-handle.js';
 export { TopicCreation } from './topic-creation.js';
+export type { HostedPartition } from './partition/hosted-partition.js';
 export { ViewHost } from './view-host.js';

@@ -1,7 +1,7 @@
 /** Waits for conditions of a test node. Each wait has a time limit, and then rejects with the reason. */
 import type { INestApplication } from '@nestjs/common';
 import { GatewayServices, SYSTEM_USER } from '#apps/gateway';
-import { TopicCreation, ViewHost } from '#apps/materializer';
+import { TopicCreation, ViewHost, type HostedPartition } from '#apps/materializer';
 import { COMMAND_LOG } from '#apps/raft-log';
 import type { LogPorts } from '#command-log';
 import { TidelineError, isTidelineError, pause, systemClock, systemScheduler } from '#kernel';
@@ -77,16 +77,29 @@ export class TestWaits {
       );
       return late === undefined ? null : `view ${late.name} still has expired entries`;
     });
-    await until(WAIT_MS_MAX, () => this.streamBefore(timeMs));
+    this.host.streams.arrivals.forgetSamples();
+    // An event that is still on its way sets a timer, whose record may set one in the next stream. So each stream with a state adds a round.
+    const states = this.partitions.flatMap(({ stream }) =>
+      stream?.definition.isStateless === false ? stream.definition.name : [],
+    );
+    const held = new Set<object>();
     await this.streamsDrained();
+    for (let rounds = new Set(states).size; rounds > 0; rounds--) {
+      await until(WAIT_MS_MAX, () => this.streamBefore(timeMs, held));
+      await this.streamsDrained();
+    }
   }
 
-  /** Moves the time of the streams that have timers. Returns which one has not run those that are due. A history and an open transaction hold the time. */
-  private async streamBefore(timeMs: number): Promise<string | null> {
-    const all = [...this.host.hosted.values()].flatMap(({ partitions }) =>
-      partitions.flatMap((hosted) => hosted ?? []),
-    );
-    for (const { stream, view, partition, haltedError } of all) {
+  private get partitions(): HostedPartition[] {
+    return [...this.host.hosted.values()].flatMap(({ partitions }) => partitions.flatMap((hosted) => hosted ?? []));
+  }
+
+  /**
+   * Moves the time of the streams that have timers. Returns which one has not run those that are due. A history and an open transaction
+   * hold a partition's time, and `held` notes that. It counts from the second answer on, since the first may be from before the clock's jump.
+   */
+  private async streamBefore(timeMs: number, held: Set<object>): Promise<string | null> {
+    for (const { stream, view, partition, haltedError } of this.partitions) {
       if (!stream?.clock || haltedError !== null) continue;
       const wanted = timeMs - this.host.streams.writers.graph.delayMsUpTo(stream.definition.topic);
       const isDue = (): boolean => stream.nextDue <= wanted;
@@ -94,7 +107,9 @@ export class TestWaits {
       const { name } = stream.definition;
       const request = { view: name, partition, partitions: view.partitions, wanted, isForRead: false };
       const { reason, awaitsProducers } = await this.host.streams.time(request);
-      if (isDue() && !awaitsProducers) return `stream ${name} has timers that are due. ${reason}`;
+      const isHeld = awaitsProducers && held.has(stream);
+      if (awaitsProducers) held.add(stream);
+      if (isDue() && !isHeld) return `stream ${name} has timers that are due. ${reason}`;
     }
     return null;
   }

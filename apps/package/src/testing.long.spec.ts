@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { json, type ConsumeOptions, type RecordHandler, type TailRecord } from '#client';
-import { Apply, View } from '#views';
+import { Apply, View, count, events } from '#views';
 import { startTestNode, type TestNode } from './testing.js';
 
 let node: TestNode;
@@ -214,4 +214,31 @@ describe('the client’s methods', () => {
 test('a test node refuses a certificate, which its own client could not verify', async () => {
   const options = { 'tls-cert': 'node.pem', 'tls-key': 'node.key' };
   await expect(startTestNode({ options })).rejects.toMatchObject({ code: 'bad-option' });
+});
+
+test.each([
+  ['of old events that are still on their way', 7 * 86_400_000, '1m'],
+  ['that the records of other timers set', 0, '2h'],
+])('an advance runs the timers %s', async (_timers, ageMs, duration) => {
+  const gapMs = 30 * 60_000;
+  const days = events<{ user: string }>('clicks')
+    .keyBy(({ user }) => user)
+    .to('by-user', { name: 'by-user', version: 1 })
+    .sessions(gapMs, { n: count() })
+    .to('visits', { name: 'visits', version: 1 })
+    .sessions(gapMs, { n: count() })
+    .to('days', { name: 'days', version: 1 });
+  const own = await startTestNode({ topics: ['clicks:4', 'by-user:4', 'visits:1', 'days:1'], views: [days] });
+  try {
+    const timestamp = own.clock.wallMs() - ageMs;
+    const clickOf = (n: number) => ({ key: `page-${n}`, value: json({ user: `user-${n % 20}` }), timestamp });
+    await own.client.append(
+      'clicks',
+      Array.from({ length: 200 }, (_, n) => clickOf(n)),
+    );
+    await own.advance(duration);
+    expect((await own.client.fetch('days', { from: 0 })).records).toHaveLength(20);
+  } finally {
+    await own.stop();
+  }
 });

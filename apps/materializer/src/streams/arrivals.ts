@@ -56,6 +56,11 @@ export class Arrivals {
     return presentOfQuiet({ arrivals, now, healthySince, delayMs, quietMs: this.quietMs });
   }
 
+  /** A test node calls this once log time has followed a jump of its clock, since earlier samples have the time from before it. */
+  forgetSamples(): void {
+    this.samples.clear();
+  }
+
   /** A clock that is never set. Like log time, it counts a suspension of the machine, and so also a test node's `advance`. */
   private get elapsedMs(): number {
     const { clock } = this.parts;
