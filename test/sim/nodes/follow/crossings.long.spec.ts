@@ -39,6 +39,20 @@ test(
 );
 
 test(
+  "a key's first record in a partition that was added during an outage does not overtake its earlier ones",
+  onSite(async (site) => {
+    const [node] = await site.start();
+    await node.stop('SIGKILL');
+    for (const added of [[], [new TeamPartition()]]) {
+      site.partitions.push(...added);
+      for (const user of [...USERS, ...USERS]) await pause(10).then(() => site.click(user));
+    }
+    node.start();
+    await site.compare();
+  }, 2),
+);
+
+test(
   'a mirror may copy one partition seconds before the other, and a timestamp that is ahead spoils no other window',
   onSite(async (site) => {
     await site.start();

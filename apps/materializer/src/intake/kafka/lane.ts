@@ -1,5 +1,14 @@
 import type { PartitionEnd, TailChunk } from '#command-log';
-import { AHEAD_MS_MAX, NO_TIME, PartitionTime, keyHashAt, timeOfRecord, timeStateAt, type DeclaredTopic } from '#views';
+import {
+  AHEAD_MS_MAX,
+  NEIGHBOURS,
+  NO_TIME,
+  PartitionTime,
+  keyHashAt,
+  timeOfRecord,
+  timeStateAt,
+  type DeclaredTopic,
+} from '#views';
 import { RecordCursor, batchLastOffset, batchLength, batchTerm, forEachBatch, type LogRecord } from '#wire';
 import type { IntakeTarget } from '../intake-target.js';
 import type { LaneProgress } from './followed-state.js';
@@ -137,11 +146,19 @@ export class Lane {
     const circumstances = { appendedBy: nowMs, keepsOrder: declared?.kind !== 'events', keys };
     const sendTime = timestamps[at] === NO_TIME ? time.watermark : time.meetEvent(timestamps, at, circumstances);
     const { present, latest } = time.state;
-    const isWrong = given.timestamp > AHEAD_MS_MAX + (this.met < timestamps.length && !hasAt ? present : nowMs);
+    const isAheadOf = (time: number): boolean => given.timestamp > time + AHEAD_MS_MAX;
+    // The present also lags in a new partition and after a long pause, so a later record must confirm that the clock was ahead.
+    const isWrong = isAheadOf(nowMs) || (!hasAt && isAheadOf(present) && this.laterTimestamps.some(isAheadOf));
     this.headTime = isWrong ? 0 : given.timestamp;
     const isEstimable =
       sendTime === time.watermark && sendTime === latest && sendTime >= Math.min(record.timestamp, nowMs);
     return { lane: this, record, sendTime, isEstimable: isEstimable && !hasAt && declared?.delayMs === undefined };
+  }
+
+  /** The timestamps of the next few records and of the last fetched one, which may lie beyond a series from a wrong clock. */
+  private get laterTimestamps(): number[] {
+    const { timestamps, met } = this;
+    return [...timestamps.slice(met, met + NEIGHBOURS), timestamps.at(-1)!].filter((timestamp) => timestamp > 0);
   }
 
   private pass(offset: number): void {
