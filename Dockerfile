@@ -14,7 +14,7 @@
 # A node listens on 127.0.0.1 of its container, where no published port leads, until TIDELINE_BIND says otherwise. Then it wants users and TLS,
 # TIDELINE_TLS_ELSEWHERE behind a proxy that ends TLS, or TIDELINE_INSECURE where only trusted programs reach it.
 
-FROM node:24-bookworm-slim AS build
+FROM node:26-trixie-slim AS build
 WORKDIR /app
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
@@ -24,7 +24,7 @@ COPY apps apps
 COPY docs/troubleshooting.md docs/
 RUN npm run build && npm prune --omit=dev --ignore-scripts
 
-FROM node:24-bookworm-slim
+FROM node:26-trixie-slim
 # libuv reads the size of its pool when the process starts: an option would come too late. It writes that many partitions at once.
 ENV NODE_ENV=production \
     UV_THREADPOOL_SIZE=16 \

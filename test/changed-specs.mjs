@@ -142,13 +142,7 @@ export const VERSIONED = {
     'docs/nest.md',
     'docs/tutorial.md',
   ],
-  'Node and Windows': [
-    'apps/package/',
-    'apps/cli/bin/',
-    'libs/sqlite/',
-    'libs/storage/',
-    'libs/view-files/src/supervision/',
-  ],
+  Windows: ['apps/package/', 'apps/cli/bin/', 'libs/sqlite/', 'libs/storage/', 'libs/view-files/src/supervision/'],
   Tideline: ['libs/wire/', 'libs/kernel/src/level.ts'],
 };
 /** The reference is generated from the comments and tables of any source. */

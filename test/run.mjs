@@ -12,8 +12,6 @@ const BUILD = ['apps/package/build/build.mjs', '--if-needed', '--specs'];
 const JEST = [
   '--no-turbo-inlining',
   '--single-threaded-gc',
-  // support/short-life-flags.ts explains this flag.
-  ...(process.version.startsWith('v20.') ? ['--interrupt-budget=1000000'] : []),
   '--min-semi-space-size=32',
   '--max-semi-space-size=32',
   '--initial-old-space-size=512',

@@ -5,10 +5,17 @@ const read = (path) => readFileSync(new URL(path, import.meta.url), 'utf8');
 
 const markdown = new Marked({
   renderer: {
-    heading: (text, level) => `<h${level} id="${text.toLowerCase().replaceAll(' ', '-')}">${text}</h${level}>\n`,
+    heading({ tokens, depth }) {
+      const text = this.parser.parseInline(tokens);
+      return `<h${depth} id="${text.toLowerCase().replaceAll(' ', '-')}">${text}</h${depth}>\n`;
+    },
     // A node serves no other page of the manual, so a link to one becomes the name of its file.
-    link: (href, _title, text) =>
-      href.startsWith('#') ? `<a href="${href}">${text}</a>` : `${text} <small>(docs/${href.split('#')[0]})</small>`,
+    link({ href, tokens }) {
+      const text = this.parser.parseInline(tokens);
+      return href.startsWith('#')
+        ? `<a href="${href}">${text}</a>`
+        : `${text} <small>(docs/${href.split('#')[0]})</small>`;
+    },
   },
 });
 

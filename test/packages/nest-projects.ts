@@ -29,7 +29,7 @@ const NEST_SETTINGS = [
   'vitest.config.e2e.ts',
 ];
 
-/** Stands in for `nest build` and `nest start`, because Nest's CLI doubles an installation, and that of Nest 12 needs Node 22. */
+/** Stands in for `nest build` and `nest start`, because Nest's CLI doubles an installation. */
 const NEST_CLI = `#!/bin/sh
 tsc -p tsconfig.build.json || exit
 if [ "$1" = start ]; then exec node dist/main; fi

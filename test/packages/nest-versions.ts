@@ -5,15 +5,11 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { streamsCode } from '../recipes/page.js';
 import { PROGRAM_PAGES, programOf } from '../repository/page-program.js';
 import { reservePorts } from '../support/free-ports.js';
-import { OTHER_NODE_FOLDERS, THIS_NODE_FOLDER as THIS_NODE } from '../support/node-versions.js';
 import { describeConduit } from './conduit.js';
-import { TARBALLS, compile, envWithNode, installFromHere, run, type Installations } from './installation.js';
+import { TARBALLS, compile, installFromHere, run, type Installations } from './installation.js';
 import { PROJECTS, installNest10, installNest11, installNest12, reachesRegistry } from './nest-projects.js';
 import { PageReader, blocksOf, snippetsOf } from './page-steps.js';
 
-/** In `.ci/run --versions`, this Node is version 20, and the last one is version 24. */
-const LAST_NODE = OTHER_NODE_FOLDERS.at(-1) ?? THIS_NODE;
-const NODES = [...new Set([THIS_NODE, LAST_NODE])];
 const PACKAGES = Object.keys(TARBALLS);
 const OPTIONAL_PEERS = ['@nestjs/microservices', '@nestjs/platform-fastify'];
 
@@ -53,11 +49,11 @@ export const describeNestVersions = (installations: Installations): void => {
   let reader: PageReader;
   let ports: Awaited<ReturnType<typeof reservePorts>>;
 
-  const useProject = (installNest: typeof installNest12, nodeFolder: string): void => {
+  const useProject = (installNest: typeof installNest12): void => {
     beforeAll(async () => {
       ports = await reservePorts(1);
       project = await installNest(installations);
-      reader = new PageReader(project, ports.basePort, envWithNode(nodeFolder));
+      reader = new PageReader(project, ports.basePort);
     });
     afterEach(async () => {
       await reader.stop();
@@ -67,16 +63,14 @@ export const describeNestVersions = (installations: Installations): void => {
   };
 
   /** Runs compiled checks in one process, and returns the report. */
-  const runChecks = async (files: readonly string[], nodeFolder: string): Promise<string> => {
+  const runChecks = async (files: readonly string[]): Promise<string> => {
     const cwd = join(project, 'checks/out');
-    const port = ports.basePort + NODES.indexOf(nodeFolder);
-    const main = `main-${port}.mjs`;
-    writeFileSync(join(cwd, main), files.map((file) => `import './${file}';\n`).join(''));
-    const env = { ...envWithNode(nodeFolder), PORT: String(port) };
-    return (await run('node', ['--test-reporter=tap', main], { cwd, env })).stdout;
+    writeFileSync(join(cwd, 'main.mjs'), files.map((file) => `import './${file}';\n`).join(''));
+    const env = { ...process.env, PORT: String(ports.basePort) };
+    return (await run('node', ['--test-reporter=tap', 'main.mjs'], { cwd, env })).stdout;
   };
 
-  const testChecks = (nodes = NODES): void => {
+  const testChecks = (): void => {
     test('compile docs/nest.md, and give a public name to each inferred type', async () => {
       await compileChecks(project);
       for (const file of ['declarations.d.ts', ...forEachPackage('results.d.ts')]) {
@@ -86,10 +80,9 @@ export const describeNestVersions = (installations: Installations): void => {
       }
     });
 
-    test(`run the module, consumers, Nest TCP and an embedded node with the Node in ${nodes.join(' and ')}`, async () => {
+    test('run the module, consumers, Nest TCP and an embedded node', async () => {
       const files = [...forEachPackage('app.test.js'), ...forEachPackage('module.test.js'), 'embedded.test.js'];
-      for (const report of await Promise.all(nodes.map((nodeFolder) => runChecks(files, nodeFolder))))
-        expect(report).toContain('# pass 13\n# fail 0');
+      expect(await runChecks(files)).toContain('# pass 13\n# fail 0');
     });
   };
 
@@ -126,7 +119,7 @@ export const describeNestVersions = (installations: Installations): void => {
   (hasRegistry ? describe : describe.skip)(
     '[versions] in a monorepo with Nest 10, TypeScript 5 and pnpm from the npm registry,',
     () => {
-      useProject(installNest10, THIS_NODE);
+      useProject(installNest10);
 
       test('serve views that import the sources of a workspace package', orderAsInReadme);
 
@@ -141,7 +134,7 @@ export const describeNestVersions = (installations: Installations): void => {
   (hasRegistry ? describe : describe.skip)(
     '[versions] in a project with Nest 11, TypeScript 5 and npm from the npm registry,',
     () => {
-      useProject(installNest11, LAST_NODE);
+      useProject(installNest11);
 
       test('follow docs/tutorial.md, with its tests under Jest 30', followTutorial);
 
@@ -149,15 +142,8 @@ export const describeNestVersions = (installations: Installations): void => {
     },
   );
 
-  describe('[versions] in a project with Nest 12, on another Node,', () => {
-    useProject(() => installNest12(installations, 'nest-12-again'), LAST_NODE);
-    beforeAll(() => installFromHere(project, OPTIONAL_PEERS));
-
-    testChecks([LAST_NODE]);
-  });
-
   describe('in a project with Nest 12 and TypeScript 6,', () => {
-    useProject(installNest12, THIS_NODE);
+    useProject(installNest12);
 
     test('declare, write and read as the README does', async () => {
       expect(install.code).toBe(`npm install PATH/TO/${TARBALLS.tideline} zod\n`);
@@ -226,11 +212,11 @@ export const describeNestVersions = (installations: Installations): void => {
         OPTIONAL_PEERS.forEach((name) => rmSync(join(project, 'node_modules', name), { recursive: true })),
       );
 
-      testChecks([THIS_NODE]);
+      testChecks();
     });
 
     test('run docs/nest.md with only the packages of `nest new`, and say what the other exports lack', async () => {
-      expect(await runChecks(forEachPackage('app.test.js'), THIS_NODE)).toContain('# pass 2\n# fail 0');
+      expect(await runChecks(forEachPackage('app.test.js'))).toContain('# pass 2\n# fail 0');
       const { stdout } = await run('node', ['--input-type=module', '-e', TRY_PEERS], { cwd: project });
       expect(stdout.trim().split('\n')).toEqual([
         ...PACKAGES.map(

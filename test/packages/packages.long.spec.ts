@@ -1,18 +1,16 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { isBuiltin } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { cleanups } from '../../libs/kernel/src/testing/index.js';
 import { RECIPES } from '../recipes/page.js';
 import { promisedLinesOf } from '../repository/page-program.js';
-import { EVERY_NODE } from '../support/node-versions.js';
 import { hasPostgres, startPostgres } from '../support/postgres-server.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { startNodeProcess } from '../support/test-process.js';
 import { untilTrue } from '../support/until-true.js';
-import { Installations, compile, envWithNode, installFromHere, run, runCompiler } from './installation.js';
+import { Installations, compile, installFromHere, run, runCompiler } from './installation.js';
 import { describeNestVersions } from './nest-versions.js';
 import { PACKED_FILES, filesIn } from './packed-files.js';
 import { snippetsOf } from './page-steps.js';
@@ -254,16 +252,7 @@ await node.stop();`;
     for (const place of [join(project, 'node_modules/tideline/dist/package'), 'dist/image']) {
       const notices = readFileSync(join(place, 'THIRD-PARTY-NOTICES.txt'), 'utf8');
       const components = componentsIn(place);
-      const bundled = [
-        'fastify',
-        'typeorm',
-        'typescript',
-        'rxjs',
-        'preact',
-        '@dagrejs/dagre',
-        '@nestjs/core',
-        '@photostructure/sqlite',
-      ];
+      const bundled = ['fastify', 'typeorm', 'typescript', 'rxjs', 'preact', '@dagrejs/dagre', '@nestjs/core'];
       expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining(bundled));
       // Scanners report the advisories of every listed package against Tideline, whose server is Fastify.
       expect(components.filter(({ name }) => /express|^(multer|body-parser|qs)$/.test(name))).toEqual([]);
@@ -275,39 +264,23 @@ await node.stop();`;
     expect(readFileSync(join(project, 'node_modules/@tideline/client/README.md'), 'utf8')).toContain('TidelineClient');
   });
 
-  for (const { tag, folder: nodeFolder } of EVERY_NODE)
-    test(`${tag}start a node by their command with the Node in ${nodeFolder}, and archive in SQLite`, async () => {
-      const project = await installations.projectWith('command', 'tideline');
-      installFromHere(project, ['reflect-metadata', 'rxjs']);
-      const env = envWithNode(nodeFolder);
-      const command = join(project, 'node_modules/tideline/apps/cli/bin/tideline.cjs');
-      // BusyBox's env takes no options before the program.
-      expect(readFileSync(command, 'utf8')).toMatch(/^#!\/usr\/bin\/env \w+\n/);
-      expect((await run(command, ['start', '--help'], { cwd: project, env })).stdout).toContain('--data-dir');
-      const program = `const node = await (await import('tideline/testing')).startTestNode({
+  test('start a node by their command, and archive in SQLite', async () => {
+    const project = await installations.projectWith('command', 'tideline');
+    installFromHere(project, ['reflect-metadata', 'rxjs']);
+    const command = join(project, 'node_modules/tideline/apps/cli/bin/tideline.cjs');
+    // BusyBox's env takes no options before the program.
+    expect(readFileSync(command, 'utf8')).toMatch(/^#!\/usr\/bin\/env \w+\n/);
+    expect((await run(command, ['start', '--help'], { cwd: project })).stdout).toContain('--data-dir');
+    const program = `const node = await (await import('tideline/testing')).startTestNode({
   topics: ['carts+archive'], options: { 'catalog-url': 'sqlite:' + process.pid + '.sqlite' } });
 await node.client.set('carts', 'ann', 'tea', { ttlMs: 60_000 });
 await node.advance('1m');
 for await (const entry of node.client.archive('carts')) console.log(entry.text());
 await node.stop();`;
-      expect((await run('node', ['--input-type=module', '-e', program], { cwd: project, env })).stdout).toBe('tea\n');
-    });
-
-  test('use Node’s SQLite or print the install command if the bundled driver fails, and use an installed one', async () => {
-    const project = await installations.projectWith('elsewhere', 'tideline');
-    installFromHere(project, ['reflect-metadata', 'rxjs']);
-    writeFileSync(join(project, 'node_modules/tideline/dist/package/sqlite.node'), 'of another machine');
-    const program = "import('tideline/testing').then(async (t) => (await t.startTestNode()).stop())";
-    const start = (...flags: string[]) => run('node', [...flags, '-e', program], { cwd: project });
-    const hasSqlite = isBuiltin('node:sqlite');
-    if (hasSqlite) await start();
-    const withoutSqlite = hasSqlite ? ['--no-experimental-sqlite'] : [];
-    const failure = await start(...withoutSqlite).catch(({ stderr }: { stderr: string }) => stderr);
-    const { devDependencies } = JSON.parse(readFileSync('package.json', 'utf8')) as Record<string, object>;
-    const driver = `@photostructure/sqlite@${(devDependencies as Record<string, string>)['@photostructure/sqlite']}`;
-    expect(failure).toContain(`type this where you start Tideline: npm install --ignore-scripts ${driver}`);
-    installFromHere(project, ['@photostructure/sqlite']);
-    await start(...withoutSqlite);
+    expect((await run('node', ['--input-type=module', '-e', program], { cwd: project })).stdout).toBe('tea\n');
+    await expect(
+      run('node', ['--no-experimental-sqlite', '--input-type=module', '-e', program], { cwd: project }),
+    ).rejects.toThrow('needs Node 26 or later');
   });
 
   test('let a Nest application with only the client package survive a killed node', async () => {

@@ -6,7 +6,7 @@ const IN_BOTH = words(`THIRD-PARTY-NOTICES.txt sbom.cdx.json types-*.d.cts
   index.cjs index.d.cts nest.cjs nest.d.cts nest-module.cjs nest-tcp.cjs peers.cjs`);
 const OF_THE_SERVER = words(`server.cjs server.d.cts testing.cjs testing.d.cts views.cjs views.d.cts projections.cjs
   node.cjs program.cjs nest-application.cjs tideline.cjs archive-thread.cjs watchdog-thread.cjs
-  grpc.cjs pg.cjs typeorm.cjs typescript.cjs yaml.cjs sqlite.node health.proto tideline.proto proto/*.proto
+  grpc.cjs pg.cjs typeorm.cjs typescript.cjs yaml.cjs health.proto tideline.proto proto/*.proto
   console/index.html console/troubleshooting.html console/assets/*.css console/assets/*.js console/assets/*.svg`);
 
 /** The files of each package. A star stands for names that a bundler or a library chooses. */

@@ -8,7 +8,6 @@ import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
 import { THIS_PROGRAM } from '#kernel';
 import { POSIX, runsOn } from '../../libs/kernel/src/testing/index.js';
 import { runTideline } from '../support/command-line.js';
-import { OTHER_NODE_FOLDERS } from '../support/node-versions.js';
 import { startRealCluster } from '../support/real-cluster.js';
 import { startNodeProcess, type NodeProcess } from '../support/test-process.js';
 import { untilTrue } from '../support/until-true.js';
@@ -57,12 +56,9 @@ const restOf = (url: string) => {
   };
 };
 
-const start = async (
-  file: string,
-  { data = join(folder, `data-${made++}`), flags = [] as string[], execPath = process.execPath } = {},
-) => {
+const start = async (file: string, { data = join(folder, `data-${made++}`), flags = [] as string[] } = {}) => {
   const program = ['apps/cli/bin/tideline.cjs', 'start', '--data-dir', data, '--views', file, '--view-time-max', '1s'];
-  const started: NodeProcess = await startNodeProcess([...flags, ...program], { execPath });
+  const started: NodeProcess = await startNodeProcess([...flags, ...program]);
   stops.push(() => started.stop('SIGKILL'));
   const cli = (...words: string[]) => runTideline(['--address', `127.0.0.1:${started.basePort + 1}`, ...words]);
   return { ...started, ...restOf(started.url), data, cli };
@@ -85,15 +81,11 @@ const expectStops = async (command: readonly string[], where: 'main' | 'thread',
 
 test('calls of every shape are stopped, also in a worker thread', async () => {
   await expectStops([process.execPath], 'main', ALL_SHAPES);
-  // Only this Node is tried in a thread too: from 22.15 on, a node runs in the main one.
+  // On Windows, a node runs in a worker thread.
   await expectStops([process.execPath], 'thread', MAIN_SHAPES);
 });
 
-for (const bin of OTHER_NODE_FOLDERS)
-  test(`[versions] calls are stopped by the Node in ${bin}`, () =>
-    expectStops([join(bin, 'node')], 'main', MAIN_SHAPES));
-
-const [NEWEST_NODE, SENTRY] = [process.env['TIDELINE_TEST_NEWEST_NODE'], process.env['TIDELINE_TEST_SENTRY']];
+const SENTRY = process.env['TIDELINE_TEST_SENTRY'];
 
 // Sentry opens the inspector's port on loopback, pauses at every exception, and resumes every pause from a thread of its own.
 (SENTRY === undefined ? describe.skip : describe)('beside Sentry (TIDELINE_TEST_SENTRY) with local variables', () => {
@@ -115,27 +107,16 @@ if (isMainThread) {
     return ['--import', pathToFileURL(file).href];
   };
 
-  const expectOneHaltedView = async (execPath: string) => {
+  test('a node halts only the view whose function does not return', async () => {
     const file = declare(["counting('waits', () => { const seen = []; while (!seen.includes('id')); })"]);
-    const node = await start(file, { execPath, flags: withSentry() });
+    const node = await start(file, { flags: withSentry() });
     await node.append('waits', 'bad', true);
     await node.problem(/^view waits halted.*did not return.*for key "bad"/);
     await node.ask('PUT', 'views/default/entries/a', 'Dragons');
     expect(await node.ask('GET', 'views/default/entries/a')).toBe('Dragons');
-  };
+  });
 
-  test('calls are stopped', () =>
-    expectStops([process.execPath, ...withSentry()], 'main', ['expression', 'condition', 'retry']));
-
-  test('a node halts only the view whose function does not return', () => expectOneHaltedView(process.execPath));
-
-  (NEWEST_NODE === undefined ? test.skip : test)(
-    '[versions] both hold on the newest Node (TIDELINE_TEST_NEWEST_NODE)',
-    async () => {
-      await expectStops([NEWEST_NODE!, ...withSentry()], 'main', ALL_SHAPES);
-      await expectOneHaltedView(NEWEST_NODE!);
-    },
-  );
+  test('calls are stopped', () => expectStops([process.execPath, ...withSentry()], 'main', ALL_SHAPES));
 });
 
 test("in a node, code that has kept Date since it was loaded recognizes dates, and every clock has the record's time", async () => {

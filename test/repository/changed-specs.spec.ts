@@ -41,7 +41,7 @@ test.each([
 test.each([
   ['libs/postgres/src/pgoutput.ts', 'depends on the version of PostgreSQL'],
   ['libs/client/src/nest/index.ts', 'depends on the version of Nest'],
-  ['libs/storage/src/index.ts', 'depends on the version of Node and Windows'],
+  ['libs/storage/src/index.ts', 'depends on the version of Windows'],
   ['libs/kernel/src/level.ts', 'depends on the version of Tideline'],
   ['test/processes/windows.long.spec.ts', 'has tests that only that run has'],
 ])('a change of %s calls for the run on other versions', (file, reason) => {

@@ -8,8 +8,6 @@ import type { SeedRequest } from './simulator-process.js';
 
 /** The simulator is a separate compiled program; `npm test` builds it first. */
 const PROGRAM = join(import.meta.dirname, 'main.js');
-/** A seed has the same trace on every version of Node, and takes a fifth less time on Node 24 than on Node 20. */
-const NODE = process.env['TIDELINE_TEST_SIMULATOR_NODE'] ?? process.execPath;
 /** With these, a run spends less time in V8's collector. */
 const HEAP_FLAGS = [
   '--single-threaded-gc',
@@ -29,7 +27,7 @@ export const simulate = (...args: readonly string[]): Promise<RunResult> =>
   new Promise((resolve, reject) => {
     expect(existsSync(PROGRAM)).toBe(true);
     execFile(
-      NODE,
+      process.execPath,
       [...SHORT_RUN_FLAGS, PROGRAM, '--quiet', ...args],
       { maxBuffer: 64 * 1024 * 1024 },
       (error, stdout, stderr) => {
@@ -66,7 +64,6 @@ export const useSimulator = (): ((request: SeedRequest) => Promise<SeedResult>) 
     if (isBusy) await stop();
     isBusy = true;
     const simulator = (child ??= fork(join(import.meta.dirname, 'simulator-process.js'), {
-      execPath: NODE,
       execArgv: HEAP_FLAGS,
     }));
     const result = await new Promise<SeedResult>((resolve, reject) => {

@@ -64,8 +64,8 @@ export class Forwarder {
     if (index < this.silentBelow) return void this.sockets.add(near.on('error', () => undefined));
     const far = connect(this.target, '127.0.0.1');
     near.on('data', (chunk) => this.hold !== null && chunk.includes(this.hold.text) && this.hold.held.add(far.pause()));
-    near.on('data', (chunk) => index >= this.silentBelow && far.write(this.change(chunk)));
-    far.on('data', (chunk) => index >= this.silentBelow && near.write(chunk));
+    near.on('data', (chunk: Buffer) => index >= this.silentBelow && far.write(this.change(chunk)));
+    far.on('data', (chunk: Buffer) => index >= this.silentBelow && near.write(chunk));
     for (const [socket, other] of [
       [near, far],
       [far, near],

@@ -3,7 +3,6 @@ import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { beforeAll, expect, test } from '@jest/globals';
-import { OTHER_NODE_FOLDERS } from './node-versions.js';
 
 const SPECS = {
   logs: `
@@ -56,7 +55,7 @@ const failedWith = (pattern: RegExp): Record<string, unknown> => ({
   message: expect.stringMatching(pattern),
 });
 
-const runJest = (node: string, specs: Record<string, string>) => {
+const runJest = (specs: Record<string, string>) => {
   const folder = realpathSync.native(mkdtempSync(join(tmpdir(), 'tideline-environment-')));
   for (const [name, code] of Object.entries(specs)) writeFileSync(join(folder, `${name}.test.mjs`), IMPORTS + code);
   const config = {
@@ -67,7 +66,7 @@ const runJest = (node: string, specs: Record<string, string>) => {
     transform: {},
   };
   const jest = ['node_modules/jest/bin/jest.js', '-i', '--json', '--forceExit', '--config', JSON.stringify(config)];
-  const { stdout, stderr } = spawnSync(node, jest, {
+  const { stdout, stderr } = spawnSync(process.execPath, jest, {
     encoding: 'utf8',
     env: { ...process.env, FORCE_COLOR: '0' },
   });
@@ -76,13 +75,8 @@ const runJest = (node: string, specs: Record<string, string>) => {
 };
 
 beforeAll(() => {
-  ({ printed, results } = runJest(process.execPath, SPECS));
+  ({ printed, results } = runJest(SPECS));
 });
-
-for (const folder of OTHER_NODE_FOLDERS)
-  test(`[versions] a spec runs on the Node in ${folder}`, () => {
-    expect(runJest(join(folder, 'node'), { last: SPECS.last }).results).toMatchObject([{ status: 'passed' }]);
-  });
 
 test('a failed test prints the last lines of its processes, and a passed one does not', () => {
   expect(printed).toMatch(/the log of second, when "fails" failed:\nsecond said so/);

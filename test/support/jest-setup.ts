@@ -11,7 +11,7 @@ expect.addEqualityTesters([(a, b) => (Buffer.isBuffer(a) && Buffer.isBuffer(b) ?
 export default (): void => {
   // Jest asks for 100 frames, which every `expect` and every refused request would pay for.
   Error.stackTraceLimit = 10;
-  // No test trusts the machine's own certificates, and each child of Node 20 would take 0.1 s to parse them.
+  // No test trusts the machine's own certificates, and each child would take time to parse them.
   delete process.env['NODE_EXTRA_CA_CERTS'];
   afterEach(async () => {
     for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();

@@ -30,7 +30,7 @@ const POM = join('test', 'support', 'kafka-broker.pom.xml');
 
 /** Whether Java and Maven are here, and Maven has a broker already: tests fetch nothing. */
 export const hasKafkaBroker =
-  existsSync(join(homedir(), '.m2/repository/org/apache/kafka/kafka_2.13/4.2.0')) &&
+  existsSync(join(homedir(), '.m2/repository/org/apache/kafka/kafka_2.13/4.4.0')) &&
   ['java', 'mvn'].every((program) => spawnSync(program, ['-version']).status === 0);
 
 interface BrokerNode {

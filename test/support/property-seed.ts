@@ -2,7 +2,7 @@
  * Property tests draw the same examples in every run, so that a red run is the change's fault. To look further,
  * `FAST_CHECK_SEED=random` draws anew, `FAST_CHECK_SEED=N` repeats a seed that a failure reported.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const SEED = 20_260_701;
 

@@ -9,7 +9,7 @@ export class RespClient {
   private at = 0;
 
   private constructor(private readonly socket: Socket) {
-    socket.on('data', (more) => {
+    socket.on('data', (more: Buffer) => {
       this.bytes = Buffer.concat([this.bytes, more]);
       this.readReplies();
     });

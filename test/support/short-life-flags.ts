@@ -1,16 +1,10 @@
 import { SERVER_NODE_FLAGS, launchedServers } from '../../apps/cli/src/node-flags.js';
 
 /**
- * With this flag, V8 optimizes a function only after fifteen times the usual work, since most functions of a short-lived process never repay
- * the compiler. Later versions of Node refuse the flag.
- */
-const LATE_OPTIMIZATION: readonly string[] = process.version.startsWith('v20.') ? ['--interrupt-budget=1000000'] : [];
-
-/**
  * Node's flags for a server that lives as long as a test. It ends before inlining repays the compiler's work, and the collector's threads
  * would only compete with the other servers. The runs with faults in `chaos`, the benchmarks and `processes/command` keep production's flags.
  */
-export const SHORT_LIVED_NODE = ['--no-turbo-inlining', '--single-threaded-gc', ...LATE_OPTIMIZATION];
+export const SHORT_LIVED_NODE = ['--no-turbo-inlining', '--single-threaded-gc'];
 
 /** Gives these flags to all servers that this process launches from now on. */
 export const launchShortLivedServers = (): void => {

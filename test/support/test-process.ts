@@ -100,16 +100,10 @@ export interface NodeProcess {
 }
 
 /** Starts a program of Node that runs a Tideline node, on reserved ports, and resolves when the node is ready. */
-export const startNodeProcess = async (
-  program: readonly string[],
-  options?: ProcessOptions & { readonly execPath?: string },
-): Promise<NodeProcess> => {
+export const startNodeProcess = async (program: readonly string[], options?: ProcessOptions): Promise<NodeProcess> => {
   const { basePort, release } = await reservePorts(1);
   const url = `http://127.0.0.1:${basePort}`;
-  const { execPath = process.execPath } = options ?? {};
-  // These flags depend on the version of Node.
-  const flags = execPath === process.execPath ? SHORT_LIVED_NODE : [];
-  const command = [execPath, BUNDLED, ...flags, ...program, '--base-port', String(basePort)];
+  const command = [process.execPath, BUNDLED, ...SHORT_LIVED_NODE, ...program, '--base-port', String(basePort)];
   const node = new TestProcess(command, options);
   void node.ended.then(release);
   await node.until(() => isReadyAt(url));

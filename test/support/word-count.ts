@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { hasKafkaBroker, kafkaClassPath } from './kafka-brokers.js';
 
 export const hasKafkaStreams =
-  hasKafkaBroker && existsSync(join(homedir(), '.m2/repository/org/apache/kafka/kafka-streams/4.2.0'));
+  hasKafkaBroker && existsSync(join(homedir(), '.m2/repository/org/apache/kafka/kafka-streams/4.4.0'));
 
 export const streamsClassPath = (folder: string): string =>
   kafkaClassPath(folder, join('test', 'bench', 'peers', 'kafka-streams.pom.xml'));

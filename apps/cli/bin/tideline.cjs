@@ -77,7 +77,6 @@ const isSetUp = process.execArgv.length > 0 || process.connected || require.main
 
 if (workerData?.terminals) runInThread();
 else if (process.argv[2] !== 'start' || isSetUp || hasSmallHeap) runProgram();
-// Node has `execve` from 22.15 on.
 else if (process.platform === 'win32' || !process.execve) startThread();
 else
   process.execve(

@@ -1,6 +1,6 @@
 // Settings and steps that the packages and the image have in common.
 import { copyFileSync, existsSync, readFileSync } from 'node:fs';
-import { createRequire, isBuiltin } from 'node:module';
+import { isBuiltin } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { copy, sourcesIn } from './folders.mjs';
@@ -30,7 +30,7 @@ const FOR_EDITORS = /^\/\/ src\/(services\/(refactors\/|codefixes\/|(stringC|c)o
 export const BUNDLE = {
   bundle: true,
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   // Identifiers stay, because stack traces show them, and TypeORM and Nest know classes by their names. `keepNames` would name every
   // closure at run time, which takes a tenth of a read over REST.
   minifyWhitespace: true,
@@ -122,9 +122,5 @@ const copyProtos = (folder) => {
 export const copyServerFiles = (folder) => {
   copyProtos(folder);
   copy(join(root, 'dist/console'), join(folder, 'console'));
-  const driver = join(root, 'node_modules/@photostructure/sqlite/package.json');
-  const requireOfDriver = createRequire(driver);
-  copyFileSync(requireOfDriver('node-gyp-build').path(dirname(driver)), join(folder, 'sqlite.node'));
-  const consoleInputs = JSON.parse(readFileSync(join(root, 'dist/console-inputs.json'), 'utf8'));
-  return [...consoleInputs, driver, requireOfDriver.resolve('node-addon-api')];
+  return JSON.parse(readFileSync(join(root, 'dist/console-inputs.json'), 'utf8'));
 };

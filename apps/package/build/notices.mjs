@@ -15,7 +15,6 @@ export const inputsOf = (results) =>
 /** Other projects that a package has compiled in, and that its own licence file does not name. */
 const COMPILED_IN = {
   '@dagrejs/dagre': 'It contains @dagrejs/graphlib, of the same author and under the same MIT licence.',
-  '@photostructure/sqlite': 'It contains SQLite, which is in the public domain.',
   'wasmoon-lua5.1': 'It contains Lua 5.1, Copyright (C) 1994-2012 Lua.org, PUC-Rio, under the same MIT licence.',
 };
 

@@ -5,7 +5,7 @@ import { wholeNumber } from './whole-number.js';
 
 /**
  * Entries on their way to the archive's thread. Keys and values are packed in one array, which is transferred. Posting Buffers would copy
- * the whole memory behind each, which for a small one is a pool of 8 KiB.
+ * the whole memory behind each, which for a small one is a pool of 64 KiB.
  */
 export interface ArchiveMessage {
   /** The answer has the same id. */

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { SqliteDatabase } from '#sqlite';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asLogTime, asOffset, asPartitionId, asTerm } from '#kernel';
 import type { ArchiveEntry } from './archive.js';
 import { entriesOf, messageOf } from './archive-message.js';
@@ -157,7 +157,7 @@ describe('the thread that writes the archive', () => {
   });
 });
 
-test('entries are unchanged by encoding them as a message to the thread', () => {
+test('entries are unchanged by encoding them as a message to the thread', async () => {
   const whole = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
   const bytes = fc.uint8Array({ maxLength: 40 });
   const anyEntry = fc.record({
@@ -171,7 +171,7 @@ test('entries are unchanged by encoding them as a message to the thread', () => 
     expiresAt: whole.map(asLogTime),
     evicted: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyEntry, { maxLength: 20 }), (entries) => {
       const expected = entries.map(({ contentType, ...rest }) => ({
         ...rest,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asGroupId, asNodeId, copyName, nodeOfCopy, type NodeId } from '#kernel';
 import { balance, spreadLeaders, type BalancedNode, type BalancedPartition, type LedPartition } from './balance.js';
 
@@ -166,14 +166,14 @@ describe('balancing copies', () => {
     expect(balance([node(1), node(2)], [single(1, 1, MIB), single(2, 1, MIB)])).toHaveLength(1);
   });
 
-  test('converges, empties leaving nodes, and keeps three copies of every partition at each step', () => {
+  test('converges, empties leaving nodes, and keeps three copies of every partition at each step', async () => {
     const cluster = fc.record({
       nodes: fc.integer({ min: 3, max: 8 }),
       zones: fc.integer({ min: 1, max: 8 }),
       placed: fc.array(fc.tuple(fc.integer({ min: 0, max: 7 }), fc.integer({ min: 0, max: 400 })), { maxLength: 25 }),
       leaving: fc.integer({ min: 0, max: 12 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cluster, ({ nodes: count, zones, placed, leaving }) => {
         const nodes = Array.from({ length: count }, (_, i) =>
           node(i + 1, { zone: `z${i % zones}`, isLeaving: count > 3 && i + 1 === leaving }),
@@ -217,12 +217,12 @@ describe('leadership transfers', () => {
       expect(new Set(spreadLeaders(partitions, nodes(1, 2, 3)).map(({ to }) => to))).toEqual(new Set([2]));
     });
 
-    test('are spread by at most 8 transfers a round, until they are balanced', () => {
+    test('are spread by at most 8 transfers a round, until they are balanced', async () => {
       const cluster = fc.tuple(
         fc.integer({ min: 1, max: 7 }),
         fc.array(fc.integer({ min: 0, max: 6 }), { maxLength: 80 }),
       );
-      fc.assert(
+      await fc.assert(
         fc.property(cluster, ([count, leaders]) => {
           const ids = Array.from({ length: count }, (_, i) => i + 1);
           let partitions = leaders.map((leader, i) => partition(i + 1, (leader % count) + 1, ids));

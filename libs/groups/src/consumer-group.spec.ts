@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isTidelineError, type TidelineError } from '#kernel';
 import { ConsumerGroup, FIRST_ROUND_MS, type JoinRequest, type Joined, type Synced } from './consumer-group.js';
 import { NO_GROUP, decodeGroup, encodeGroup, type GroupRecord } from './group-record.js';
@@ -301,8 +301,8 @@ describe.each([
   ['members that give up all partitions first', false],
   ['cooperative members', true],
 ])('with %s, under random actions and coordinator changes', (_name, isCooperative) => {
-  test('no partition has two owners in a generation, no stale generation commits, and all end up assigned', () => {
-    fc.assert(
+  test('no partition has two owners in a generation, no stale generation commits, and all end up assigned', async () => {
+    await fc.assert(
       fc.property(actions, fc.array(fc.boolean(), { minLength: 5, maxLength: 5 }), (run, areStatic) => {
         const clients = areStatic.map((isStatic, n) => new Client(`c${n}`, isStatic, isCooperative));
         const group = new Group(clients);

@@ -60,8 +60,7 @@ export class ClientProperties {
   get compressionWarning(): string | null {
     const { compression, codec, file } = this;
     if (compression === '' || codec !== undefined) return null;
-    const why = compression === 'zstd' ? 'needs Node 22.15 or later' : 'is not a codec';
-    return `compression.type in ${file.path} is ${compression}, which ${why}, so records go to Kafka uncompressed. Choose one of ${WRITTEN_CODECS.join(', ')}`;
+    return `compression.type in ${file.path} is ${compression}, which is not a codec, so records go to Kafka uncompressed. Choose one of ${WRITTEN_CODECS.join(', ')}`;
   }
 
   private get compression(): string {

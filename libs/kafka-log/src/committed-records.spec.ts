@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { writeBatch } from '#kafka';
 import { asOffset, systemClock } from '#kernel';
 import { batchIsControl, batchLastOffset, batchLength, checkBatch, decodeRecords, forEachBatch } from '#wire';
@@ -91,7 +91,7 @@ test('every record keeps its key, value, headers and timestamp, also when some a
     headers: fc.array(fc.record({ name: fc.string({ minLength: 1, maxLength: 5 }), value: bytes }), { maxLength: 2 }),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(arbitraryRecord, { minLength: 1, maxLength: 20 }), async (list) => {
+    fc.property(fc.array(arbitraryRecord, { minLength: 1, maxLength: 20 }), async (list) => {
       let next = 0;
       const records = list.map(({ gap, ...record }) => ({ ...record, offset: (next += gap + 1) }));
       const committed = newCommittedRecords();

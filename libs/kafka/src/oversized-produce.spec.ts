@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { writeRequest } from './api.js';
 import { FrameReader, frameOf } from './frame-reader.js';
 import { produce } from './messages/index.js';
@@ -11,9 +11,9 @@ const partition = fc.record({
 });
 const topic = fc.record({ name: fc.string(), partitions: fc.array(partition, { maxLength: 3 }) });
 
-test('a request is skimmed in every version and however it is divided, and the next frame is left whole', () => {
+test('a request is skimmed in every version and however it is divided, and the next frame is left whole', async () => {
   const versions = fc.integer({ min: produce.versions[0], max: produce.versions[1] });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(topic, { maxLength: 3 }),
       versions,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatByteSize, parseByteSize } from './byte-size.js';
 import { formatDurationMs, parseDurationMs } from './duration.js';
 
@@ -29,8 +29,10 @@ describe('durations', () => {
     },
   );
 
-  test('formatting and parsing round-trip', () => {
-    fc.assert(fc.property(fc.nat({ max: 10 ** 9 }), (ms) => expect(parseDurationMs(formatDurationMs(ms))).toBe(ms)));
+  test('formatting and parsing round-trip', async () => {
+    await fc.assert(
+      fc.property(fc.nat({ max: 10 ** 9 }), (ms) => expect(parseDurationMs(formatDurationMs(ms))).toBe(ms)),
+    );
   });
 });
 
@@ -53,7 +55,7 @@ describe('sizes', () => {
     },
   );
 
-  test('formatting and parsing round-trip', () => {
-    fc.assert(fc.property(fc.maxSafeNat(), (bytes) => expect(parseByteSize(formatByteSize(bytes))).toBe(bytes)));
+  test('formatting and parsing round-trip', async () => {
+    await fc.assert(fc.property(fc.maxSafeNat(), (bytes) => expect(parseByteSize(formatByteSize(bytes))).toBe(bytes)));
   });
 });

@@ -1,5 +1,5 @@
 /*
- * A slice keeps its whole buffer in memory, and a small `Buffer` is usually a slice of 8 KiB that Node shares among all callers, even if
+ * A slice keeps its whole buffer in memory, and a small `Buffer` is usually a slice of 64 KiB that Node shares among all callers, even if
  * `Buffer.from` has made it as a copy. So a cache or a queue that counts the lengths of its bytes must keep them in memory of its own.
  * Counting the buffers instead would make its behaviour depend on unrelated allocations, and a simulation could not be repeated.
  */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   ByteReader,
   ByteWriter,
@@ -20,8 +20,8 @@ import {
 const safeInteger = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 
 describe('bytes', () => {
-  test('ByteReader reads what ByteWriter wrote', () => {
-    fc.assert(
+  test('ByteReader reads what ByteWriter wrote', async () => {
+    await fc.assert(
       fc.property(safeInteger, safeInteger, fc.uint8Array(), fc.string(), (a, b, bytes, text) => {
         const written = new ByteWriter(1).u64(a).varint(b).lengthPrefixed(bytes).string(text).u16(7).u32(9).finish();
         const reader = new ByteReader(written);
@@ -36,12 +36,12 @@ describe('bytes', () => {
     );
   });
 
-  test('varintSize equals the number of bytes written', () => {
-    fc.assert(fc.property(safeInteger, (n) => new ByteWriter().varint(n).position === varintSize(n)));
+  test('varintSize equals the number of bytes written', async () => {
+    await fc.assert(fc.property(safeInteger, (n) => new ByteWriter().varint(n).position === varintSize(n)));
   });
 
-  test('a reader never reads past its end, whatever the input', () => {
-    fc.assert(
+  test('a reader never reads past its end, whatever the input', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const reader = new ByteReader(bytes);
         try {
@@ -54,9 +54,9 @@ describe('bytes', () => {
     );
   });
 
-  test('lengthPrefixedPart writes the same bytes as lengthPrefixed, with or without word copies', () => {
+  test('lengthPrefixedPart writes the same bytes as lengthPrefixed, with or without word copies', async () => {
     const length = fc.oneof(fc.nat(40), fc.integer({ min: WORD_COPY_BYTES_MAX - 9, max: WORD_COPY_BYTES_MAX + 9 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(20), fc.nat(20), length, fc.boolean(), (before, start, bytes, byWords) => {
         const source = Buffer.from(Array.from({ length: start + bytes + 5 }, (_, i) => (i * 37) % 251));
         const words = byWords ? wordsOf(source) : null;

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Deadline, DeadlineWheel } from './deadline-wheel.js';
 import { VirtualTime } from '../../kernel/src/testing/index.js';
 
@@ -14,8 +14,8 @@ class Alarm extends Deadline {
   }
 }
 
-test('a deadline fires never early, at most two ticks late, and not at all once removed', () => {
-  fc.assert(
+test('a deadline fires never early, at most two ticks late, and not at all once removed', async () => {
+  await fc.assert(
     fc.property(
       fc.array(
         fc.record({

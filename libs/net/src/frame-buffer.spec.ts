@@ -1,15 +1,15 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FrameType, encodeFrame } from '#wire';
 import { FrameBuffer } from './frame-buffer.js';
 
-test('the frames that were added are taken in their order', () => {
+test('the frames that were added are taken in their order', async () => {
   const payload = fc.oneof(
     fc.uint8Array({ maxLength: 200 }),
     fc.integer({ min: 3000, max: 9000 }).map((size) => new Uint8Array(size).fill(size)),
     fc.array(fc.uint8Array({ maxLength: 5000 }), { maxLength: 4 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(payload, { maxLength: 30 }), { maxLength: 4 }), (turns) => {
       const buffer = new FrameBuffer();
       for (const turn of turns) {

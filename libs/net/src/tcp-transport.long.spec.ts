@@ -1,6 +1,6 @@
 import { connect as connectSocket, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TidelineError } from '#kernel';
 import { FrameDecoder, FrameType, decodeError, encodeFrame, encodeHello } from '#wire';
 import type {
@@ -302,7 +302,7 @@ describe('TCP transport with a misbehaving peer', () => {
       .map(({ payload, ...header }) => encodeFrame(header as never, payload));
     const noise = fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes));
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.boolean(),
         fc.array(fc.oneof({ weight: 6, arbitrary: anyFrame }, { weight: 1, arbitrary: noise }), { maxLength: 20 }),
         async (sendsHello, parts) => {

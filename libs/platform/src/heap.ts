@@ -1,4 +1,4 @@
-import { PerformanceObserver, constants, type NodeGCPerformanceDetail } from 'node:perf_hooks';
+import { PerformanceObserver, constants } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { resourceLimits } from 'node:worker_threads';
@@ -34,7 +34,7 @@ export const systemHeap: Heap = {
   },
   onCollected(listener) {
     const isFull = (entry: object): boolean =>
-      (entry as { readonly detail: NodeGCPerformanceDetail }).detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
+      (entry as { readonly detail: { readonly kind: number } }).detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
     const observer = new PerformanceObserver((list) => list.getEntries().some(isFull) && listener(oldBytes()));
     observer.observe({ entryTypes: ['gc'] });
     return () => observer.disconnect();

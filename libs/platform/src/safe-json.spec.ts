@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isTidelineError } from '#kernel';
 import { UNSAFE_NAMES, parseJson } from './safe-json.js';
 
@@ -22,8 +22,8 @@ const hasUnsafeName = (value: unknown): boolean =>
 const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
 
 describe('parseJson', () => {
-  test('reads what JSON.parse reads but for unsafe names, from text and from bytes', () => {
-    fc.assert(
+  test('reads what JSON.parse reads but for unsafe names, from text and from bytes', async () => {
+    await fc.assert(
       fc.property(fc.json({ maxDepth: 20 }), (text) => {
         const parsed: unknown = JSON.parse(text);
         for (const source of [text, Buffer.from(text)]) {
@@ -35,11 +35,11 @@ describe('parseJson', () => {
     );
   });
 
-  test('throws only malformed-json or unsafe-key on random text', () => {
+  test('throws only malformed-json or unsafe-key on random text', async () => {
     const soup = fc.array(fc.constantFrom('{', '}', '[', ']', '"', '\\', ':', ',', ' ', '\n', 'a', '1', '__proto__'), {
       maxLength: 40,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(soup, (parts) => {
         expect(['accepted', 'malformed-json', 'unsafe-key']).toContain(codeOf(parts.join('')));
       }),

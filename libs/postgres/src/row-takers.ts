@@ -114,9 +114,7 @@ export class TableTaker implements RowTaker {
       const text = row?.[place] ?? null;
       const isKnown =
         isArray && text !== null
-          ? parseArray(text)
-              .flat(Infinity)
-              .every((each) => labels.has(each))
+          ? (parseArray(text) as unknown[]).flat(Infinity).every((each) => labels.has(each as string | null))
           : labels.has(text);
       if (!isKnown) return 'a label of an enum was renamed';
     }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { asNodeId, asOffset, isTidelineError } from '#kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   ConfigurationHistory,
   decodeConfiguration,
@@ -18,9 +18,9 @@ const configurationOf = (voters: number[], outgoing: number[] = [], learners: nu
 });
 
 describe('encoding', () => {
-  test('a configuration round-trips', () => {
+  test('a configuration round-trips', async () => {
     const list = fc.uniqueArray(fc.integer({ min: 1, max: 0x7fff_ffff }), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(list, list, list, (voters, outgoing, learners) => {
         const configuration = configurationOf(voters, outgoing, learners);
         expect(decodeConfiguration(encodeConfiguration(configuration))).toEqual(configuration);
@@ -33,8 +33,8 @@ describe('encoding', () => {
     expect([...bytes]).toEqual([1, 3, 1, 2, 0xac, 0x02, 1, 1, 1, 4]);
   });
 
-  test('invalid bytes are rejected with a clear error, also an oversized member count', () => {
-    fc.assert(
+  test('invalid bytes are rejected with a clear error, also an oversized member count', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
           decodeConfiguration(bytes);

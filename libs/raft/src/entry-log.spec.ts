@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { asOffset, asTerm } from '#kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ENTRY_OVERHEAD_BYTES, EntryLog } from './entry-log.js';
 import type { Entry, LogSummary } from './types.js';
 
@@ -62,13 +62,13 @@ describe('terms', () => {
 });
 
 describe('trimming and truncation', () => {
-  test('the terms match an array model after any appends, truncations and trims', () => {
+  test('the terms match an array model after any appends, truncations and trims', async () => {
     const action = fc.oneof(
       fc.record({ append: fc.integer({ min: 1, max: 3 }), rise: fc.boolean() }),
       fc.record({ cut: fc.nat(30) }),
       fc.record({ trim: fc.nat(30) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 60 }), (actions) => {
         const log = new EntryLog(EMPTY);
         // Terms by offset, and which offsets end an entry.

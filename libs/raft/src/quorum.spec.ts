@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
 import { asNodeId, type NodeId } from '#kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { majorityValue, tally } from './quorum.js';
 
-test('majorityValue is the highest value that a majority has reached', () => {
-  fc.assert(
+test('majorityValue is the highest value that a majority has reached', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (values) => {
       const value = majorityValue([...values]);
       const reach = (n: number): number => values.filter((v) => v >= n).length;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RespProtocolError, RespReader, type RespLimits } from './resp-reader.js';
 
 const limits: RespLimits = {
@@ -42,9 +42,9 @@ describe('RESP commands', () => {
     expect(read(new RespReader(limits), '*0\r\n*-1\r\n*1\r\n$4\r\nPING\r\n')).toEqual([['PING']]);
   });
 
-  test('parse the same however the input is chunked', () => {
+  test('parse the same however the input is chunked', async () => {
     const command = fc.array(fc.uint8Array({ maxLength: 40 }), { minLength: 1, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 8 }), fc.array(fc.integer({ min: 1, max: 60 })), (commands, cuts) => {
         const bytes = Buffer.concat(commands.map((args) => encode(args.map((arg) => Buffer.from(arg)))));
         const chunks: Buffer[] = [];
@@ -93,14 +93,14 @@ describe('RESP limits', () => {
     expect(() => read(new RespReader(limits), bytes)).toThrow(new RespProtocolError(message));
   });
 
-  test('random input yields commands, a protocol error or nothing, and buffers no more than was received', () => {
+  test('random input yields commands, a protocol error or nothing, and buffers no more than was received', async () => {
     const piece = fc.oneof(
       fc.uint8Array({ maxLength: 30 }).map((bytes) => Buffer.from(bytes)),
       fc
         .constantFrom('*', '$', '\r\n', '*3\r\n', '$1\r\n', '$-1\r\n', '"', "'", '\\x', '$500\r\n', '\n')
         .map(Buffer.from),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {
         const reader = new RespReader(limits);
         let given = 0;

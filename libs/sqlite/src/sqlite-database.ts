@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
-import { sqliteDriver, type DriverDatabase } from './driver.js';
+import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
+import { TidelineError } from '#kernel';
 import { sqliteError, withNamedErrors } from './sqlite-error.js';
 
 export interface SqliteOptions {
@@ -26,14 +27,18 @@ const EMPTY_BLOB = new Uint8Array(new ArrayBuffer(1), 0, 0);
  * Errors of SQLite have the name of their result code as `code`, such as `SQLITE_FULL`.
  */
 export class SqliteDatabase {
-  readonly #database: DriverDatabase;
+  readonly #database: DatabaseSync;
 
-  /** Opens or creates a file, or `:memory:`. @throws TidelineError `not-ready` if there is no driver for this platform */
+  /** Opens or creates a file, or `:memory:`. @throws TidelineError `not-ready` if this Node has no SQLite */
   constructor(path: string, { timeout = 0, fileMustExist = false, readOnly = false }: SqliteOptions = {}) {
-    const { DatabaseSync } = sqliteDriver();
+    const sqlite = process.getBuiltinModule('node:sqlite');
+    if (!sqlite)
+      throw new TidelineError(
+        'not-ready',
+        `Tideline needs Node 26 or later with its SQLite, which this Node (${process.version}) lacks`,
+      );
     if (fileMustExist && !existsSync(path)) throw sqliteError('CANTOPEN', 'unable to open database file');
-    this.#database = withNamedErrors(() => new DatabaseSync(path, { readOnly }));
-    this.exec(`PRAGMA busy_timeout = ${timeout}`);
+    this.#database = withNamedErrors(() => new sqlite.DatabaseSync(path, { readOnly, timeout }));
     // Without these, a sync on macOS leaves the data in the drive's cache. The other systems ignore them.
     this.exec('PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON');
   }
@@ -74,10 +79,7 @@ export class SqliteDatabase {
     }
   }
 
-  /**
-   * The addon keeps a connection open until its statements are garbage collected. So this does at once what SQLite does when it closes
-   * one: it releases the locks and, unless another connection is busy, moves the write-ahead log into the file.
-   */
+  /** Moves the write-ahead log into the file first, unless another connection is busy. SQLite does that only for its last connection. */
   close(): void {
     this.#attempt('ROLLBACK');
     this.#attempt('PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(TRUNCATE)');
@@ -93,8 +95,8 @@ export class SqliteDatabase {
   }
 }
 
-const parameterOf = (value: unknown): unknown =>
-  ArrayBuffer.isView(value) && value.byteLength === 0 ? EMPTY_BLOB : (value ?? null);
+const parameterOf = (value: unknown): SQLInputValue =>
+  ArrayBuffer.isView(value) && value.byteLength === 0 ? EMPTY_BLOB : ((value ?? null) as SQLInputValue);
 
 const rowOf = (row: Record<string, unknown>): Record<string, unknown> =>
   Object.fromEntries(Object.entries(row).map(([column, value]) => [column, columnOf(value)]));

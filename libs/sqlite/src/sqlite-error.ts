@@ -15,10 +15,9 @@ export const withNamedErrors = <Result>(call: () => Result): Result => {
   try {
     return call();
   } catch (error) {
-    // Node's driver has the extended code in `errcode`, and the addon has it in a member of its own.
-    const { errcode, sqliteExtendedCode, message } = error as Error & { errcode?: number; sqliteExtendedCode?: number };
+    const { errcode, message } = error as Error & { errcode?: number };
     if (errcode === undefined) throw error;
-    const isTrigger = (sqliteExtendedCode ?? errcode) === CONSTRAINT_TRIGGER;
+    const isTrigger = errcode === CONSTRAINT_TRIGGER;
     throw sqliteError(isTrigger ? 'CONSTRAINT_TRIGGER' : (NAMES[errcode & 0xff] ?? 'ERROR'), message);
   }
 };

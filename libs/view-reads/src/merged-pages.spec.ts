@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asLogTime, asOffset } from '#kernel';
 import type { Entry } from '#maps';
 import { mergePages } from './merged-pages.js';
@@ -13,9 +13,9 @@ const entryOf = (key: string): Entry => ({
   expiresAt: null,
 });
 
-test('paging through merged pages yields every key once, in order', () => {
+test('paging through merged pages yields every key once, in order', async () => {
   const keys = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 3 }), { maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       keys,
       fc.integer({ min: 1, max: 5 }),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TidelineError } from '#kernel';
 import {
   FRAME_HEADER_BYTES,
@@ -48,8 +48,8 @@ const cut = (bytes: Buffer, sizes: readonly number[]): Buffer[] => {
 };
 
 describe('frame decoder', () => {
-  test('yields the frames that were written, however the bytes are split into chunks', () => {
-    fc.assert(
+  test('yields the frames that were written, however the bytes are split into chunks', async () => {
+    await fc.assert(
       fc.property(frames, fc.array(fc.integer({ min: 1, max: 60 }), { maxLength: 5 }), (written, sizes) => {
         const bytes = Buffer.concat(written.map(({ payload, ...header }) => encodeFrame(header as never, payload)));
         const sink = new Recorder();
@@ -79,8 +79,8 @@ describe('frame decoder', () => {
     expect(sink.frames[0].payload.buffer).toBe(bytes.buffer);
   });
 
-  test('never throws on random bytes, and stops at the first error', () => {
-    fc.assert(
+  test('never throws on random bytes, and stops at the first error', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ minLength: 1, maxLength: 50 }), { maxLength: 10 }), (chunks) => {
         const sink = new Recorder();
         const decoder = new FrameDecoder(sink, 4096);

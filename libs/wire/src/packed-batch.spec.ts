@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asGroupId, asLogTime, asOffset, asTerm } from '#kernel';
 import { batchIsPacked, packBatch, unpackBatch, unpackedLength } from './packed-batch.js';
 import { batchPayloadCrc, checkBatch, encodeBatch, stampBatch } from './record-batch-v1.js';
@@ -8,8 +8,8 @@ import { batchPayloadCrc, checkBatch, encodeBatch, stampBatch } from './record-b
 const STAMP = { firstOffset: asOffset(7), term: asTerm(2), logTime: asLogTime(9), group: asGroupId(1) };
 const batchOf = (value: Buffer): Buffer => encodeBatch([{ value }], { createTime: 1 });
 
-test('a packed batch is valid, has the payload checksum of the plain one, and unpacks to it after it is stamped', () => {
-  fc.assert(
+test('a packed batch is valid, has the payload checksum of the plain one, and unpacks to it after it is stamped', async () => {
+  await fc.assert(
     fc.property(fc.string({ minLength: 1 }), fc.integer({ min: 600, max: 5000 }), (text, length) => {
       const plain = batchOf(Buffer.alloc(length, text));
       const packed = packBatch(plain);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asGroupId, asLogTime, asOffset, asTerm, isTidelineError, writeU32, writeU64 } from '#kernel';
 import {
   BATCH_HEADER_BYTES,
@@ -72,8 +72,8 @@ const resealed = (batch: Buffer, change: (copy: Buffer) => Buffer | void): Buffe
 };
 
 describe('record batch', () => {
-  test('round-trips its records', () => {
-    fc.assert(
+  test('round-trips its records', async () => {
+    await fc.assert(
       fc.property(records, (inputs) => {
         const batch = encode(inputs);
         checkBatch(batch);
@@ -210,15 +210,15 @@ describe('record batch', () => {
       builder.add({ value: Buffer.alloc(bytes) });
       return builder.finish();
     };
+    const poolBytes = Buffer.allocUnsafe(1).buffer.byteLength;
     batchOf(100);
-    expect(batchOf(100).buffer.byteLength).toBeLessThanOrEqual(Buffer.poolSize);
+    expect(batchOf(100).buffer.byteLength).toBeLessThanOrEqual(poolBytes);
     const large = batchOf(20_000);
     expect(batchOf(20_000).buffer.byteLength).toBe(large.length * 2);
     batchOf(1_000_000);
     expect(batchOf(1_000_000).buffer.byteLength).toBeLessThanOrEqual(1_000_000 + 72 + 64 * 1024 + 8);
     // The size of the previous batch does not matter.
-    expect(batchOf(100).buffer.byteLength).toBeLessThanOrEqual(64 * 1024);
-    expect(batchOf(100).buffer.byteLength).toBeLessThanOrEqual(Buffer.poolSize);
+    expect(batchOf(100).buffer.byteLength).toBeLessThanOrEqual(poolBytes);
   });
 
   test('lengths are written as minimal varints, and padded ones stay readable', () => {
@@ -241,9 +241,9 @@ describe('record batch', () => {
 });
 
 describe('record cursor', () => {
-  test('yields the same records as decodeRecords when it is reused', () => {
+  test('yields the same records as decodeRecords when it is reused', async () => {
     const cursor = new RecordCursor();
-    fc.assert(
+    await fc.assert(
       fc.property(records, (inputs) => {
         const batch = encode(inputs);
         const expected = decodeRecords(batch);
@@ -259,8 +259,8 @@ describe('record cursor', () => {
     );
   });
 
-  test('reads any bytes as records or as a malformed batch', () => {
-    fc.assert(
+  test('reads any bytes as records or as a malformed batch', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.integer({ min: 1, max: 10 }), (payload, count) => {
         const batch = resealed(small, (copy) => {
           writeU32(copy, 24, count);

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   RESULT_DEPTH_MAX,
   decodeResult,
@@ -33,7 +33,7 @@ test('every kind of result converts to plain JSON', () => {
   for (const [given, json] of cases) expect(resultToJson(given)).toBe(json);
 });
 
-test('a result is read as it was written', () => {
+test('a result is read as it was written', async () => {
   const { value } = fc.letrec<{ value: Result }>((tie) => ({
     value: fc.oneof(
       { maxDepth: 2 },
@@ -50,7 +50,7 @@ test('a result is read as it was written', () => {
       fc.array(fc.tuple(tie('value'), tie('value')), { maxLength: 4 }).map(result.pairs),
     ),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(value, (given) => {
       const bytes = encodeResult(given);
       expect(decodeResult(bytes)).toEqual(given);

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   VIEW_DEFAULTS,
   asGroupId,
@@ -75,18 +75,21 @@ const payload = fc
   })
   .map((bytes) => Buffer.from(bytes));
 
-test.each(decoders)('%s decodes random bytes or throws malformed-frame or unsupported-version', (_name, decode) => {
-  fc.assert(
-    fc.property(payload, (bytes) => {
-      try {
-        decode(bytes);
-      } catch (error) {
-        if (!isTidelineError(error, 'malformed-frame') && !isTidelineError(error, 'unsupported-version')) throw error;
-      }
-    }),
-    { numRuns: 300 },
-  );
-});
+test.each(decoders)(
+  '%s decodes random bytes or throws malformed-frame or unsupported-version',
+  async (_name, decode) => {
+    await fc.assert(
+      fc.property(payload, (bytes) => {
+        try {
+          decode(bytes);
+        } catch (error) {
+          if (!isTidelineError(error, 'malformed-frame') && !isTidelineError(error, 'unsupported-version')) throw error;
+        }
+      }),
+      { numRuns: 300 },
+    );
+  },
+);
 
 test('a description round-trips the settings of a view, and rejects invalid ones', () => {
   const topic = (view: Partial<ViewSettings>) => ({

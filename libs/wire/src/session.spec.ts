@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeCondition, decodeOp, encodeConditionalOp, encodeOp } from './op-v1.js';
 import { encodeBatch } from './record-batch-v1.js';
 import {
@@ -11,8 +11,8 @@ import {
   sessionTableKey,
 } from './session.js';
 
-test('an idempotency key maps deterministically to two safe integers that are never a session id', () => {
-  fc.assert(
+test('an idempotency key maps deterministically to two safe integers that are never a session id', async () => {
+  await fc.assert(
     fc.property(fc.string(), (key) => {
       const session = idempotencySession(key);
       expect(Number.isSafeInteger(session.low) && Number.isSafeInteger(session.high)).toBe(true);
@@ -37,8 +37,8 @@ test('the table key of a session is its id', () => {
   expect(sessionTableKey(42, 2 ** 20)).toHaveLength(16);
 });
 
-test('an op is read back as it was', () => {
-  fc.assert(
+test('an op is read back as it was', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), fc.array(fc.uint8Array({ maxLength: 300 })), (name, args) => {
       const op = decodeOp(encodeOp(name, args));
       expect(op.name).toBe(name);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteReader, ByteWriter, asGroupId, asLogTime, asOffset, asTerm, type Offset } from '#kernel';
 import { AbortedRanges } from './aborted-ranges.js';
 import {
@@ -217,8 +217,8 @@ describe('the table', () => {
     size: fc.integer({ min: 1, max: 3 }),
   });
 
-  test('agrees with a list of the fate of every record, whenever it is written and read again', () => {
-    fc.assert(
+  test('agrees with a list of the fate of every record, whenever it is written and read again', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
         const [log, never] = [new Log(), new Log()];
         const add = (run: Buffer): Offset => (never.add(Buffer.from(run)), log.add(run));
@@ -279,9 +279,9 @@ describe('the table', () => {
   });
 });
 
-test('aborted ranges have exactly their offsets, also after trimming and a restart', () => {
+test('aborted ranges have exactly their offsets, also after trimming and a restart', async () => {
   const range = fc.record({ producer: fc.nat(2), gap: fc.nat(3), length: fc.nat(3) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(range, { maxLength: 20 }), fc.nat(40), (drawn, start) => {
       const ends = [0, 0, 0];
       const all = drawn.map(({ producer, gap, length }) => {

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TidelineError, asLogTime, asOffset } from '#kernel';
 import { ViewExportReader, ViewExportWriter, type ExportedEntry, type ExportHead } from './view-export-v1.js';
 
@@ -84,16 +84,16 @@ describe('an export of a view', () => {
     ]);
   });
 
-  test('round-trips its entries, however the bytes are split', () => {
-    fc.assert(
+  test('round-trips its entries, however the bytes are split', async () => {
+    await fc.assert(
       fc.property(anyContent, fc.array(fc.nat(), { maxLength: 8 }), (content, places) => {
         expect(readAll(splitAt(Buffer.concat(sectionsOf(content)), places))).toEqual(content.flat());
       }),
     );
   });
 
-  test('that is cut off anywhere is refused', () => {
-    fc.assert(
+  test('that is cut off anywhere is refused', async () => {
+    await fc.assert(
       fc.property(anyContent, fc.nat(), (content, at) => {
         const whole = Buffer.concat(sectionsOf(content));
         expect(outcomeOf([whole.subarray(0, at % whole.length)])).toBeInstanceOf(TidelineError);
@@ -101,9 +101,9 @@ describe('an export of a view', () => {
     );
   });
 
-  test('with any bits flipped is refused', () => {
+  test('with any bits flipped is refused', async () => {
     const flip = fc.record({ at: fc.nat(), bits: fc.integer({ min: 1, max: 255 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(anyContent, fc.array(flip, { minLength: 1, maxLength: 4 }), (content, flips) => {
         const whole = Buffer.concat(sectionsOf(content));
         const flipped = Buffer.from(whole);
@@ -114,8 +114,8 @@ describe('an export of a view', () => {
     );
   });
 
-  test('whose sections are left out, repeated, or in another order is refused', () => {
-    fc.assert(
+  test('whose sections are left out, repeated, or in another order is refused', async () => {
+    await fc.assert(
       fc.property(anyContent, fc.array(fc.nat(), { maxLength: 9 }), (content, order) => {
         const sections = sectionsOf(content);
         const other = order.map((place) => sections[place % sections.length]);
@@ -126,7 +126,7 @@ describe('an export of a view', () => {
     );
   });
 
-  test('made of random bytes is refused, even in sections with valid checksums', () => {
+  test('made of random bytes is refused, even in sections with valid checksums', async () => {
     const anyBody = fc.record({ kind: fc.integer({ min: 0, max: 4 }), body: fc.uint8Array({ maxLength: 60 }) });
     const section = (kind: number, body: Uint8Array): Buffer => {
       const whole = Buffer.alloc(body.length + 9);
@@ -136,8 +136,10 @@ describe('an export of a view', () => {
       whole.writeUInt32LE(crc32(whole.subarray(4, -4)), whole.length - 4);
       return whole;
     };
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => outcomeOf([noise]) instanceof TidelineError));
-    fc.assert(
+    await fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => outcomeOf([noise]) instanceof TidelineError),
+    );
+    await fc.assert(
       fc.property(fc.boolean(), fc.array(anyBody, { minLength: 1, maxLength: 4 }), (withHead, bodies) => {
         const made = bodies.map(({ kind, body }) => section(kind, body));
         expect(outcomeOf([...(withHead ? [sectionsOf([])[0]] : []), ...made])).toBeInstanceOf(TidelineError);

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import { afterAll, beforeAll, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BUILT_IN_TYPES } from '#maps';
 import type { Result } from '#wire';
 import { TypedEntry } from '../../../libs/maps/src/testing/index.js';
@@ -244,7 +244,7 @@ const multiKeyCommand = fc.oneof(
 (hasRedisServer ? test : test.skip)('multi-key commands give the same replies and state as Redis', async () => {
   const readCommands = ['type', 'get', 'lrange', 'smembers', 'zrange'];
   await fc.assert(
-    fc.asyncProperty(fc.array(multiKeyCommand, { minLength: 1, maxLength: 25 }), async (commands) => {
+    fc.property(fc.array(multiKeyCommand, { minLength: 1, maxLength: 25 }), async (commands) => {
       const entry = new TypedEntry(BUILT_IN_TYPES);
       await redis.ask(['flushall']);
       const all = commands.flatMap((one) => [
@@ -270,7 +270,7 @@ const multiKeyCommand = fc.oneof(
 
 (hasRedisServer ? test : test.skip).each(Object.keys(FAMILIES))('%s give the same replies as Redis', async (family) => {
   await fc.assert(
-    fc.asyncProperty(fc.array(FAMILIES[family], { minLength: 1, maxLength: 25 }), async (commands) => {
+    fc.property(fc.array(FAMILIES[family], { minLength: 1, maxLength: 25 }), async (commands) => {
       const entry = new TypedEntry(BUILT_IN_TYPES);
       await redis.ask(['flushall']);
       for (const [name, ...args] of commands) {

@@ -41,7 +41,7 @@ class TestSocket {
     this.socket = connect(Number(port), hostname, () =>
       this.socket.write(`GET ${path} HTTP/1.1\r\n${lines.join('')}\r\n`),
     );
-    this.socket.on('data', (chunk) => this.take(chunk));
+    this.socket.on('data', (chunk: Buffer) => this.take(chunk));
     this.socket.on('error', () => undefined);
     this.socket.on('close', () => {
       this.ended = true;

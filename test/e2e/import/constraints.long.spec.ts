@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { TidelineClient, TidelineError, json } from '#client';
 import { topic } from '#views';
@@ -89,7 +89,7 @@ const someRows = fc.array(fc.tuple(fc.constantFrom(...KEYS), fc.option(someFolde
 test('any rows are imported if their end state is valid, and otherwise none is', async () => {
   let runs = 0;
   const places = fc.array(fc.nat(), { minLength: 5 });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.tuple(validState, someRows, validState, places, fc.option(someFolder, { freq: 2 })),
     async ([before, earlier, after, at, spoiled]) => {
       const prefix = `r${runs++}-`;

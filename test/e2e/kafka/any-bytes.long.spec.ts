@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as messages from '#kafka';
 import { writeRequest, type AnyApi } from '#kafka';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
@@ -54,7 +54,7 @@ const damaged = fc.record({
 
 test('a client that sends corrupted requests does not keep other clients from being served', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(damaged, { minLength: 1, maxLength: 8 }), async (sent) => {
+    fc.property(fc.array(damaged, { minLength: 1, maxLength: 8 }), async (sent) => {
       const client = await RawKafka.connect(gateway.kafkaPort);
       const bytes = sent.map(({ frame, changes }, i) => {
         const copy = Buffer.from(frame);

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { declareDatabase } from '#postgres';
 import { isDeclaredTopic, topic } from '#views';
@@ -41,9 +41,9 @@ const DRIVER = `
 
   test('gives the moments that the driver reads and that AT TIME ZONE gives, and each row its own key', async () => {
     const dates = fc.date({ min: new Date('1971-01-01'), max: new Date('2023-01-01'), noInvalidDate: true });
-    const drawn = fc
-      .sample(fc.tuple(dates, fc.nat(999)), 200)
-      .map(([date, micros]) => date.toISOString().replace('Z', String(micros).padStart(3, '0')));
+    const drawn = (await fc.sample(fc.tuple(dates, fc.nat(999)), { numRuns: 200 })).map(([date, micros]) =>
+      date.toISOString().replace('Z', String(micros).padStart(3, '0')),
+    );
     await db.sql('create table times (at timestamp primary key, id serial)');
     await db.sql(`insert into times ${AROUND_CHANGES}`, [ZONES]);
     const row = z.object({ id: z.int(), at: z.string() });

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TestGateway } from '../support/test-gateway.js';
 import { luaScript } from './support/lua-scripts.js';
 import { hasProgram } from './support/redis-program.js';
@@ -217,7 +217,7 @@ const commandsOf = (grammar: Grammar): fc.Arbitrary<string[][]> =>
     const [tideline, redis] = await Promise.all([RawRedis.connect(gateway.respPort), RawRedis.connect(peer.socket)]);
     for (const each of [tideline, redis]) await each.command('HELLO', version);
     await fc.assert(
-      fc.asyncProperty(commandsOf(grammar), async (commands) => {
+      fc.property(commandsOf(grammar), async (commands) => {
         for (const each of [tideline, redis]) await each.command('FLUSHALL');
         for (const [i, command] of commands.entries()) {
           const bytes = encodeCommand(command.map((argument) => Buffer.from(argument, 'latin1')));
@@ -237,7 +237,7 @@ const commandsOf = (grammar: Grammar): fc.Arbitrary<string[][]> =>
 
   test("for scripts that use Lua's libraries, with the texts of their errors", async () => {
     const clients = await Promise.all([RawRedis.connect(gateway.respPort), RawRedis.connect(peer.socket)]);
-    const scripts = fc.sample(luaScript, 1000);
+    const scripts = await fc.sample(luaScript, { numRuns: 1000 });
     const answers = async (client: RawRedis): Promise<string[]> => {
       await client.command('FLUSHALL');
       const commands = scripts.map((text, i) => encodeCommand(['EVAL', text, 1, `k${i % 50}`, '9']));

@@ -84,7 +84,7 @@ const keep = (name: string, bytes: Uint8Array): void => {
   writeFileSync(path, brotliCompressSync(bytes));
 };
 for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
-  const path = join(entry.parentPath ?? entry.path, entry.name);
+  const path = join(entry.parentPath, entry.name);
   if (entry.isFile()) keep(join('folder', path.slice(folder.length + 1)), readFileSync(path));
 }
 keep('default.view', exported);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { JsonValues, type Row } from './json-values.js';
 
 const rowsOf = (chunks: readonly string[]): Row[] => {
@@ -14,7 +14,7 @@ const splitAt = (text: string, positions: readonly number[]): string[] => {
 };
 
 describe('JSON values', () => {
-  test('parse the same as NDJSON, pretty-printed or in an array, however the input is chunked', () => {
+  test('parse the same as NDJSON, pretty-printed or in an array, however the input is chunked', async () => {
     const layouts: ((values: readonly unknown[]) => string)[] = [
       (values) => values.map((value) => `${JSON.stringify(value)}\n`).join(''),
       (values) => values.map((value) => JSON.stringify(value, null, 2)).join('\r\n'),
@@ -22,7 +22,7 @@ describe('JSON values', () => {
       (values) => `\n${JSON.stringify(values, null, 2)}\n`,
     ];
     const anyObject = fc.dictionary(fc.string(), fc.jsonValue(), { maxKeys: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(anyObject, { maxLength: 5 }),
         fc.constantFrom(...layouts),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CsvRows } from './csv-rows.js';
 import { RowReader } from './row-reader.js';
 
@@ -12,10 +12,10 @@ const rowsOf = (text: string, isTable: boolean | null = null): [number, unknown]
 };
 
 describe('a CSV table', () => {
-  test('parses to its original cells, however the input is chunked', () => {
+  test('parses to its original cells, however the input is chunked', async () => {
     const cell = fc.stringMatching(/^[a",;\t\r\n é]*$/);
     const table = fc.array(fc.array(cell, { minLength: 1, maxLength: 4 }), { minLength: 1, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(table, fc.constantFrom(',', ';', '\t'), fc.integer({ min: 1, max: 9 }), (rows, delimiter, size) => {
         const lines = rows.map((cells) => cells.map((text) => `"${text.replaceAll('"', '""')}"`).join(delimiter));
         const text = lines.join('\r\n');

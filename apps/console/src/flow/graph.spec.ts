@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { GroupSummary, PartitionProgress, Topic, View } from '#api';
 import { arrowId, graphOf, type Arrow, type Graph, type Lists } from './graph';
 import { layoutOf } from './layout';
@@ -238,12 +238,12 @@ test('a relation joins two topics once, and a filter follows it only from the to
   expect(arrowsOf(around(related, 'users'))).toEqual(['topic users > topic issues (belongsTo)']);
 });
 
-test('the layout places any graph without overlap, also with circles, parallel arrows and odd names', () => {
+test('the layout places any graph without overlap, also with circles, parallel arrows and odd names', async () => {
   const NAMES = ['__proto__', 'constructor', '\u0001', '', '1', 'a', 'b', 'c', 'd', 'e'];
   const size = { width: 172, height: 70 };
   const name = fc.constantFrom(...NAMES);
   const arrow = fc.record<Arrow>({ from: name, to: name, label: fc.constantFrom(null, 'lookup', 'publishTo') });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uniqueArray(arrow, { selector: arrowId, maxLength: 20, size: 'max' }),
       fc.nat(3000),

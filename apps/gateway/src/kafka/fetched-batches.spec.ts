@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asGroupId, asLogTime, asOffset, asTerm } from '#kernel';
 import { readBatches, recordsOf } from '#kafka';
 import { USER_HEADER, decodeRecords, encodeBatch, stampBatch, type RecordInput } from '#wire';
@@ -46,7 +46,7 @@ const stamped = (batches: readonly (readonly RecordInput[])[]): Buffer[] => {
 test('a page is converted to the records that toKafka gives one by one', async () => {
   const pages = fc.array(fc.array(anyRecord, { minLength: 1, maxLength: 8 }), { maxLength: 4 });
   await fc.assert(
-    fc.asyncProperty(pages, fc.nat(6), fc.boolean(), async (given, from, isAppendTime) => {
+    fc.property(pages, fc.nat(6), fc.boolean(), async (given, from, isAppendTime) => {
       const batches = stamped(given);
       const converted = fetchedBatches(Buffer.concat(batches), asOffset(from), { isAppendTime });
       const read = [...readBatches(Buffer.concat(converted.map((batch) => batch.bytes)))];

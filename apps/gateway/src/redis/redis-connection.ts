@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { ByteWriter, REQUEST_BYTES_MAX, SMALL_RECORD_BYTES_MAX } from '#kernel';
+import { ByteWriter, REQUEST_BYTES_MAX, SMALL_RECORD_BYTES_MAX, detached } from '#kernel';
 import { RespProtocolError, RespReader, writeReply, type RespLimits, type Reply } from '#redis';
 import type { Sender } from '../service/memory/arriving-requests.js';
 import { Arrival } from './arrival.js';
@@ -301,7 +301,7 @@ export class RedisConnection implements RedisClient, Sender {
     const bytes = writer.finish();
     this.server.counts.totals.outputBytes += bytes.length;
     // Bytes that have to wait are copied, so that they do not keep the spare room of their buffer in memory.
-    this.socket.write(this.socket.writableNeedDrain ? Buffer.from(bytes) : bytes);
+    this.socket.write(this.socket.writableLength > 0 ? detached(bytes) : bytes);
     this.writer = new ByteWriter(REPLY_BYTES_FIRST);
   }
 

@@ -59,12 +59,10 @@ export const sendValue = ({ headers }: FastifyRequest, reply: FastifyReply, read
   if (removed !== null) void reply.header('tideline-removed', causeOf(removed));
   if (removed?.archivedAt) void reply.header('tideline-archived-at', isoTime(removed.archivedAt));
   if (ifNoneMatch !== undefined && !matchesNoneOf(ifNoneMatch, offset)) return reply.code(304).send();
-  return (
-    reply
-      .type(contentType !== null && HEADER_TEXT.test(contentType) ? contentType : 'application/octet-stream')
-      // Browsers must not show the values of users as pages of this origin.
-      .header('x-content-type-options', 'nosniff')
-      .header('content-security-policy', "default-src 'none'; sandbox")
-      .send(value)
-  );
+  return reply
+    .type(contentType !== null && HEADER_TEXT.test(contentType) ? contentType : 'application/octet-stream')
+    // Browsers must not show the values of users as pages of this origin.
+    .header('x-content-type-options', 'nosniff')
+    .header('content-security-policy', "default-src 'none'; sandbox")
+    .send(value);
 };

@@ -1,7 +1,5 @@
-import { EventEmitter } from 'node:events';
-import type { IncomingHttpHeaders, IncomingMessage, Server } from 'node:http';
+import type { IncomingHttpHeaders } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { TLSSocket } from 'node:tls';
 import type { WebSocket } from '@fastify/websocket';
 import { afterRunningTime, toTidelineError, type ErrorCode } from '#kernel';
 import { toProblem } from '#platform';
@@ -31,35 +29,13 @@ const CLOSE_CODES: Partial<Record<ErrorCode, number>> = {
 
 /** Enables WebSocket upgrades for the routes with a `wsHandler` that are registered after this call. */
 export const acceptWebSockets = (fastify: FastifyInstance): void => {
-  const { server } = fastify;
-  // The plugin sees only the upgrades that are for it.
-  const webSockets = new EventEmitter();
-  server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
-    if (request.headers.upgrade?.toLowerCase() === 'websocket') webSockets.emit('upgrade', request, socket, head);
-    else withoutUpgrade(server, request, socket, head);
-  });
   // The options are a separate constant because the types of `ws` lack closeTimeout.
-  const options = { server: webSockets as Server, maxPayload: MESSAGE_BYTES_MAX, closeTimeout: CLOSE_TIMEOUT_MS };
+  const options = { maxPayload: MESSAGE_BYTES_MAX, closeTimeout: CLOSE_TIMEOUT_MS };
   void fastify.register(webSocketPlugin, {
     options,
     // `ws` has already answered an invalid frame when this handler runs.
     errorHandler: (_error, socket) => socket.close(INTERNAL_ERROR),
   });
-};
-
-/**
- * Once an upgrade listener exists, Node hands it every upgrade request, including those for HTTP/2, which Java's client always sends.
- * A server may ignore an upgrade (RFC 9110 §7.8), so the request is returned to the HTTP parser without its upgrade headers.
- */
-const withoutUpgrade = (server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void => {
-  const { rawHeaders, method, url } = request;
-  let text = `${method} ${url} HTTP/1.1\r\n`;
-  for (let i = 0; i < rawHeaders.length; i += 2) {
-    if (!/^(upgrade|connection|http2-settings)$/i.test(rawHeaders[i]))
-      text += `${rawHeaders[i]}: ${rawHeaders[i + 1]}\r\n`;
-  }
-  socket.unshift(Buffer.concat([Buffer.from(`${text}\r\n`, 'latin1'), head]));
-  server.emit(socket instanceof TLSSocket ? 'secureConnection' : 'connection', socket);
 };
 
 /** The options that let a route take WebSockets, too. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asLogTime, asOffset, asPartitionId, isTidelineError, type Clock } from '#kernel';
 import { ARCHIVE_QUERY_ENTRIES_MAX, type Archive, type ArchivedEntry, type ArchiveEntry } from '../archive.js';
 
@@ -194,7 +194,7 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       });
       let run = 0;
       await fc.assert(
-        fc.asyncProperty(fc.array(position, { maxLength: 25 }), fc.integer({ min: 1, max: 7 }), async (rows, limit) => {
+        fc.property(fc.array(position, { maxLength: 25 }), fc.integer({ min: 1, max: 7 }), async (rows, limit) => {
           const runView = `${view}-${run++}`;
           const entries = rows.map((row) =>
             entry(row.offset, {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HEADER_BYTES_MAX, KEY_BYTES_MAX, REQUEST_BYTES_MAX, TidelineError, asGroupId, recordTooLarge } from '#kernel';
 import { batchRecordCount, batchSequence, batchSessionLow, validateRecords, type RecordInput } from '#wire';
 import type { AppendPort, AppendReceipt, AppendTarget, BatchOptions } from './append-port.js';
@@ -257,7 +257,7 @@ describe('limits', () => {
       { requiredKeys: [] },
     );
     await fc.assert(
-      fc.asyncProperty(records, async (input) => {
+      fc.property(records, async (input) => {
         const before = port.seen.length;
         try {
           producer.send(TARGET, input, 'quorum', () => undefined);

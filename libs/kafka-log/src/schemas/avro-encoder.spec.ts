@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import avro, { type Schema } from 'avsc';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { avroEncoder } from './avro-encoder.js';
 import { avroDecoder } from './avro.js';
 
@@ -29,7 +29,7 @@ const VISIT = record(
   { name: 'before', type: ['null', 'Visit'] },
 );
 
-test('another implementation of Avro writes the same bytes', () => {
+test('another implementation of Avro writes the same bytes', async () => {
   const { visit } = fc.letrec((tie) => ({
     visit: fc.record({
       start: fc.integer({ min: -(2 ** 52), max: 2 ** 52 }),
@@ -42,7 +42,7 @@ test('another implementation of Avro writes the same bytes', () => {
     }),
   }));
   const other = avro.Type.forSchema(VISIT as Schema);
-  fc.assert(
+  await fc.assert(
     fc.property(visit, (each) => void expect(encode(VISIT, each)).toEqual(other.toBuffer(each))),
     { seed: 1 },
   );

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import avro, { type Schema } from 'avsc';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { systemClock } from '#kernel';
 import { Documents } from './documents.js';
@@ -178,7 +178,7 @@ test('what another library encodes as Avro is decoded to the same value', async 
   const type = avro.Type.forSchema(WIDE as Schema);
   const isDecoded = async (value: unknown): Promise<boolean> =>
     (await read('k', withSchemaId(17, type.toBuffer(value))))[1] === JSON.stringify(value);
-  await fc.assert(fc.asyncProperty(wide, isDecoded), { seed: 1 });
+  await fc.assert(fc.property(wide, isDecoded), { seed: 1 });
 });
 
 test('Protobuf keys whose fields are 0 stay apart', async () => {

@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { AnyApi } from '../api.js';
 import { KafkaReader, KafkaWriter } from '../message-bytes.js';
 import * as messages from './index.js';
@@ -109,8 +109,8 @@ describe.each(apis)('%s', (name, api) => {
     }
   });
 
-  test('decodes arbitrary bytes or rejects them as bad-request', () => {
-    fc.assert(
+  test('decodes arbitrary bytes or rejects them as bad-request', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), (bytes, pick) => {
         const [first, last] = api.versions;
         const version = first + (pick % (last - first + 1));

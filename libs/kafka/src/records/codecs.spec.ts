@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { writeBatch } from './batch-writer.js';
 import { WRITTEN_CODECS, compressBatch, recordsOf } from './codecs.js';
 import { readBatches } from './record-batch.js';
@@ -17,8 +17,9 @@ const parts = fc.array(
 
 test.each([...WRITTEN_CODECS])('any mix of noise and repetition is read back from a batch with the codec %s', (codec) =>
   fc.assert(
-    fc.asyncProperty(parts, async (chosen) => {
-      const value = Buffer.concat([Buffer.alloc(1000), ...chosen]);
+    fc.property(parts, async (chosen) => {
+      // Zstandard leaves a block as it is unless it saves a sixty-fourth.
+      const value = Buffer.concat([Buffer.alloc(10_000), ...chosen]);
       const plain = writeBatch({ records: [{ offset: 0, timestamp: 1, key: null, value, headers: [] }] });
       const [batch] = readBatches(await compressBatch(plain, codec));
       expect(batch.codec).toBe(codec);

@@ -12,7 +12,6 @@ import { KafkaRecordCursor } from './record-cursor.js';
 import { packLz4, unpackLz4 } from './lz4.js';
 import { packSnappy, unpackSnappy } from './snappy.js';
 import { UNPACKED_BYTES_MAX, unpacksTooLarge } from './unpacked-bytes.js';
-import { loadPlainZstd } from './zstd.js';
 
 type Unpack = (packed: Buffer, bytesMax: number) => Buffer;
 
@@ -27,22 +26,17 @@ const withZlib =
     }
   };
 
-/** Node has Zstandard itself from 22.15 on; before, a library in JavaScript takes its place. */
-const { zstdDecompressSync } = zlib as { zstdDecompressSync?: typeof zlib.gunzipSync };
-const loadZstd = (): Unpack | Promise<Unpack> => (zstdDecompressSync ? withZlib(zstdDecompressSync) : loadPlainZstd());
-
-const unpackers: Partial<Record<CodecName, Unpack>> = {
+const unpackers: Record<CodecName, Unpack> = {
   none: (packed) => packed,
   gzip: withZlib(zlib.gunzipSync),
   snappy: unpackSnappy,
   lz4: unpackLz4,
+  zstd: withZlib(zlib.zstdDecompressSync),
 };
 
 /** Returns a cursor before the batch's first record, for any codec. @throws (rejects) TidelineError `bad-request` | `record-too-large` */
-export const openRecords = async (batch: KafkaBatch, bytesMax = UNPACKED_BYTES_MAX): Promise<KafkaRecordCursor> => {
-  const unpack = (unpackers[batch.codec] ??= await loadZstd());
-  return new KafkaRecordCursor(batch, unpack(batch.payload, bytesMax));
-};
+export const openRecords = async (batch: KafkaBatch, bytesMax = UNPACKED_BYTES_MAX): Promise<KafkaRecordCursor> =>
+  new KafkaRecordCursor(batch, unpackers[batch.codec](batch.payload, bytesMax));
 
 /** The records of a batch as objects. @throws (rejects) as `openRecords` */
 export const recordsOf = async (batch: KafkaBatch): Promise<KafkaRecord[]> => {
@@ -54,22 +48,21 @@ export const recordsOf = async (batch: KafkaBatch): Promise<KafkaRecord[]> => {
 /** Smaller batches gain too little from compression. */
 const COMPRESSED_BYTES_MIN = 200;
 const gzip = promisify(zlib.gzip);
-const { zstdCompress } = zlib as { zstdCompress?: typeof zlib.gzip };
 
-const packers: Partial<Record<CodecName, (plain: Buffer) => Buffer | Promise<Buffer>>> = {
+const packers: Record<CodecName, (plain: Buffer) => Buffer | Promise<Buffer>> = {
   none: (plain) => plain,
   gzip: (plain) => gzip(plain, { level: 1 }),
   snappy: packSnappy,
   lz4: packLz4,
-  ...(zstdCompress && { zstd: promisify(zstdCompress) }),
+  zstd: (plain) => promisify(zlib.zstdCompress)(plain),
 };
 
-/** The codecs that `compressBatch` takes. Zstandard is among them from Node 22.15 on. */
+/** The codecs that `compressBatch` takes. */
 export const WRITTEN_CODECS = Object.keys(packers) as readonly CodecName[];
 
 /** Compresses the records of an uncompressed batch. Resolves with the batch itself if that would not be shorter. */
 export const compressBatch = async (plain: Buffer, codec: CodecName = 'none'): Promise<Buffer> => {
   if (plain.length < COMPRESSED_BYTES_MIN) return plain;
-  const records = await packers[codec]!(plain.subarray(BATCH_HEAD_BYTES));
+  const records = await packers[codec](plain.subarray(BATCH_HEAD_BYTES));
   return BATCH_HEAD_BYTES + records.length < plain.length ? withPackedRecords(plain, codec, records) : plain;
 };

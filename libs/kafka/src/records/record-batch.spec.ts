@@ -1,6 +1,6 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { writeBatch } from './batch-writer.js';
 import { recordsOf } from './codecs.js';
 import { CODECS, readBatches, type KafkaRecord } from './record-batch.js';
@@ -25,7 +25,7 @@ const records = fc
 
 test('batches round-trip, and a trailing partial batch is ignored', async () => {
   await fc.assert(
-    fc.asyncProperty(records, records, fc.nat(), async (first, second, cut) => {
+    fc.property(records, records, fc.nat(), async (first, second, cut) => {
       const [one, two] = [first, second].map((given) => writeBatch({ records: given, producerId: 7, baseSequence: 3 }));
       const read = [...readBatches(Buffer.concat([one, two, one.subarray(0, cut % one.length)]))];
       expect(read).toMatchObject([{ producerId: 7, baseSequence: 3 }, { lastOffset: second.at(-1)!.offset }]);
@@ -68,7 +68,7 @@ describe.each(CODECS)('%s', (codec) => {
 
   test('decodes truncated or corrupted input or rejects it with a known error, without hanging', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.nat(packed.length - 1), fc.nat(255), fc.boolean(), async (at, byte, cut) => {
+      fc.property(fc.nat(packed.length - 1), fc.nat(255), fc.boolean(), async (at, byte, cut) => {
         const broken = cut ? packed.subarray(0, at) : Buffer.from(packed);
         if (!cut) broken[at] = byte;
         await recordsOf(withPayload(codec, broken, 1)).catch((error: unknown) => {
@@ -86,7 +86,7 @@ test('a small batch that decompresses to more than 16 MiB is refused', async () 
 
 test('an arbitrary payload behind a valid checksum is decoded or rejected as bad-request', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 300 }), fc.nat(50), async (payload, count) => {
+    fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(50), async (payload, count) => {
       await recordsOf(withPayload('none', Buffer.from(payload), count)).catch((error: unknown) => {
         expect((error as { code?: string }).code).toBe('bad-request');
       });

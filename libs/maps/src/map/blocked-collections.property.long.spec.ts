@@ -1,7 +1,7 @@
 // A value that is compared thousands of times goes to `strictEqual`: `expect` takes a hundred times as long.
 import { deepStrictEqual, strictEqual } from 'node:assert/strict';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { THIS_PROGRAM, asLogTime, asOffset } from '#kernel';
 import { ALSO, encodeOp, flaggedOp, type RecordInput } from '#wire';
 import { BatchSource } from '../testing/batch-source.js';
@@ -161,8 +161,8 @@ describe('a collection in blocks', () => {
   );
   const options = fc.constantFrom<MapViewOptions>({}, { maxBytes: 1200 }, { archive: true }, { maxIdleMs: 30 });
 
-  test('gives the same results, changes, digests and snapshots as one stored in a single block', () => {
-    fc.assert(
+  test('gives the same results, changes, digests and snapshots as one stored in a single block', async () => {
+    await fc.assert(
       fc.property(options, fc.array(step, { minLength: 1, maxLength: 60 }), (viewOptions, steps) => {
         const source = new BatchSource();
         const all = { ...viewOptions, dataTypes: BUILT_IN_TYPES };

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asLogTime, asOffset, type Compaction } from '#kernel';
 import {
   batchFirstOffset,
@@ -228,7 +228,7 @@ test('the view of a topic with the retention state keeps tombstones only for its
   expect(topic.read()).toEqual([]);
 });
 
-test('a reader ends with the table of the view, whatever is written and restarted between its pages', () => {
+test('a reader ends with the table of the view, whatever is written and restarted between its pages', async () => {
   const key = fc.constantFrom(...'abcdef');
   const step = fc.oneof(
     fc.tuple(key, fc.option(fc.nat(99).map(String), { freq: 3 })).map(([name, value]) => put(name, value)),
@@ -236,7 +236,7 @@ test('a reader ends with the table of the view, whatever is written and restarte
     key.map((name) => command(name, 'del')),
     fc.constantFrom('read' as const, 'read' as const, 'restart' as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
       const topic = new Topic();
       const table = new Map<string, string>();

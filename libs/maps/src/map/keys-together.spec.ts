@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteWriter, SLOTS, asLogTime, hashKey, type LogTime } from '#kernel';
 import { readAllFound, type RecordInput } from '#wire';
 import { MapView, type MapViewOptions } from './map-view.js';
@@ -29,7 +29,7 @@ const getEach = (view: MapView, keys: readonly Buffer[], time: LogTime = view.lo
 const contentType = (name: string) => [{ name: 'content-type', value: Buffer.from(name) }];
 
 describe('reading several keys at once', () => {
-  test('returns the same entries as single reads, in order, also for absent and repeated keys', () => {
+  test('returns the same entries as single reads, in order, also for absent and repeated keys', async () => {
     const key = fc.integer({ min: 0, max: 400 }).map((n) => Buffer.from(`key-${n}`));
     const record: fc.Arbitrary<RecordInput> = fc.record(
       {
@@ -43,7 +43,7 @@ describe('reading several keys at once', () => {
       },
       { requiredKeys: ['key', 'value'] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(record, { maxLength: 200 }),
         fc.array(key, { maxLength: 100 }),

@@ -1,7 +1,7 @@
 // A value that is compared thousands of times goes to `strictEqual`: `expect` takes a hundred times as long.
 import { strictEqual } from 'node:assert/strict';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asLogTime, asOffset, type LogTime } from '#kernel';
 import {
   BATCH_HEADER_BYTES,
@@ -236,8 +236,8 @@ const inOrder = (changes: readonly ViewChange[]): ViewChange[] => {
 };
 
 describe('a map view', () => {
-  test('matches the model, whatever is expired, reclaimed or restored in between', () => {
-    fc.assert(
+  test('matches the model, whatever is expired, reclaimed or restored in between', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), settings, (steps, options) => {
         const source = new BatchSource();
         const model = new ModelView(options);

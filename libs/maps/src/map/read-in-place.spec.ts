@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asLogTime, hashKey, slotOf } from '#kernel';
 import { MapView } from './map-view.js';
 import { BatchSource, keysOfSlot } from '../testing/index.js';
@@ -8,9 +8,9 @@ const put = (view: MapView, source: BatchSource, key: Buffer, value: Buffer, ttl
   view.applyBatches(source.records([{ key, value, ttlMs }]));
 
 describe('an entry read in place', () => {
-  test('equals the result of get, for keys and values of any length and bytes', () => {
+  test('equals the result of get, for keys and values of any length and bytes', async () => {
     const bytesUpTo = (maxLength: number) => fc.uint8Array({ maxLength }).map((array) => Buffer.from(array));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(bytesUpTo(300), bytesUpTo(1200)), { maxLength: 40 }),
         bytesUpTo(20),

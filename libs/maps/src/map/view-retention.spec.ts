@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SLOTS, asOffset, hiddenKey } from '#kernel';
 import { encodeEntryDeletion, encodeOp, encodeTtlRecord, type RecordInput } from '#wire';
 import { BatchSource } from '../testing/batch-source.js';
@@ -120,7 +120,7 @@ test('a change of many entries pauses when it is overdue, and takes no memory fo
   expect(view.bytes).toBeLessThan(1.5 * bytes);
 });
 
-test('hosts have equal digests, whenever each removes expired entries, pauses or restarts', () => {
+test('hosts have equal digests, whenever each removes expired entries, pauses or restarts', async () => {
   const key = fc.constantFrom(...'abcd');
   const large = Array.from({ length: 300 }, () => Buffer.alloc(500));
   const step = fc.oneof(
@@ -135,7 +135,7 @@ test('hosts have equal digests, whenever each removes expired entries, pauses or
       ),
     fc.constant((source: BatchSource) => source.control(encodeEntryDeletion(Math.max(1, source.nextOffset - 3)))),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(step, fc.nat(60), fc.boolean()), { maxLength: 20 }), (steps) => {
       const source = new BatchSource();
       const idle = new MapView(OPTIONS);

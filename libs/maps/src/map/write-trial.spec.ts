@@ -1,6 +1,6 @@
 import { deepStrictEqual, strictEqual } from 'node:assert/strict';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asLogTime, asOffset } from '#kernel';
 import { ALSO, PUT_IF, encodeConditionalOp, encodeOp, flaggedOp, type RecordInput } from '#wire';
 import { BatchSource } from '../testing/batch-source.js';
@@ -51,7 +51,7 @@ const batches = fc.array(fc.array(write, { minLength: 1, maxLength: 8, size: 'ma
 
 test.each<MapViewOptions>([{}, { defaultTtlMs: 25 }, { maxEntries: 2 }, { maxBytes: 200, maxIdleMs: 25 }])(
   'a trial foretells exactly which commands fail, and changes nothing, in a view with %j',
-  (options) => {
+  async (options) => {
     const codes = new Set<string>();
     const property = fc.property(batches, (all) => {
       const view = new MapView({ ...options, dataTypes: BUILT_IN_TYPES });
@@ -69,7 +69,7 @@ test.each<MapViewOptions>([{}, { defaultTtlMs: 25 }, { maxEntries: 2 }, { maxByt
         for (const { code } of foretold) codes.add(code);
       }
     });
-    fc.assert(property, { numRuns: 150 });
+    await fc.assert(property, { numRuns: 150 });
     expect([...codes]).toEqual(expect.arrayContaining(['wrong-type', 'condition-failed']));
     expect([...codes].filter((code) => code === 'unknown-command' || code === 'internal')).toEqual([]);
   },

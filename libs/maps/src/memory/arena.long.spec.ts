@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Arena, type ArenaChunk } from './arena.js';
 
 const MIB = 1024 * 1024;
@@ -20,8 +20,8 @@ describe('an arena', () => {
     { weight: 4, arbitrary: fc.record({ does: fc.constant('free' as const), length: fc.nat(1000) }) },
   );
 
-  test('allocates chunks that never overlap, in any order of allocating and freeing', () => {
-    fc.assert(
+  test('allocates chunks that never overlap, in any order of allocating and freeing', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const arena = new Arena();
         const held: { chunk: ArenaChunk; length: number; mark: number }[] = [];

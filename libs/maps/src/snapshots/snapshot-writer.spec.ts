@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RecordInput } from '#wire';
 import { MapView } from '../map/map-view.js';
 import { restoreMapView } from '../testing/snapshot-bytes.js';
@@ -79,8 +79,8 @@ describe('a slot that is frozen', () => {
   );
   type Change = typeof change extends fc.Arbitrary<infer T> ? T : never;
 
-  test('is written as it was at the freeze, despite later overwrites, deletes and reclaims', () => {
-    fc.assert(
+  test('is written as it was at the freeze, despite later overwrites, deletes and reclaims', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), fc.array(change, { maxLength: 80 }), (before, after) => {
         const source = new BatchSource();
         const view = new MapView();

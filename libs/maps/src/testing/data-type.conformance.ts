@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asLogTime, asOffset } from '#kernel';
 import { decodeResult, encodeOp, encodeResult, resultToJson, type RecordInput } from '#wire';
 import type { Command, CommandEffect, CommandRecord, CommandState, DataType } from '../types/data-type.js';
@@ -57,8 +57,8 @@ export const dataTypeConformance = (type: DataType, words: readonly string[] = [
     args: fc.array(argument, { maxLength: 5 }),
   });
 
-  test(`${type.name}: a command is pure, changes nothing it is given, and throws nothing`, () => {
-    fc.assert(
+  test(`${type.name}: a command is pure, changes nothing it is given, and throws nothing`, async () => {
+    await fc.assert(
       fc.property(fc.array(call, { maxLength: 30 }), (calls) => {
         let state: CommandState | null = null;
         for (const { name, args } of calls) {
@@ -103,7 +103,7 @@ export const dataTypeConformance = (type: DataType, words: readonly string[] = [
     );
   });
 
-  test(`${type.name}: replicas agree, also one that began from a snapshot`, () => {
+  test(`${type.name}: replicas agree, also one that began from a snapshot`, async () => {
     const key = fc.constantFrom('k', 'l').map((text) => Buffer.from(text));
     const record: fc.Arbitrary<RecordInput> = fc.oneof(
       {
@@ -114,7 +114,7 @@ export const dataTypeConformance = (type: DataType, words: readonly string[] = [
       },
       { weight: 1, arbitrary: fc.tuple(key, fc.option(argument)).map(([key, value]) => ({ key, value })) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.array(record, { minLength: 1, maxLength: 5 }), { minLength: 1, maxLength: 12 }),
         (batches) => {

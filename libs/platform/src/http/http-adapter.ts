@@ -2,7 +2,7 @@
  * The HTTP server all apps use: Fastify with a limit on everything (its own timeouts default to none), JSON read
  * by parseJson, and problem details for errors that occur before a route of Nest is reached.
  */
-import { STATUS_CODES, maxHeaderSize, type ServerResponse } from 'node:http';
+import { STATUS_CODES, maxHeaderSize, type ServerResponse, type IncomingMessage, type Server } from 'node:http';
 import { BlockList, isIP, type Socket } from 'node:net';
 import type { Server as TlsServer } from 'node:tls';
 import { FastifyAdapter } from '@nestjs/platform-fastify';
@@ -84,6 +84,11 @@ const adapterWith = (options: Record<string, unknown> & { readonly routerOptions
   return new FastifyAdapter({ ...options, ...options.routerOptions, maxParamLength: maxHeaderSize });
 };
 
+/** Java's client asks for HTTP/2 in every request. A server may ignore an upgrade (RFC 9110 §7.8), and then answers as usual. */
+function isWebSocketUpgrade(this: Server, { headers }: IncomingMessage): boolean {
+  return this.listenerCount('upgrade') > 0 && headers.upgrade?.toLowerCase() === 'websocket';
+}
+
 /** Creates the adapter and the filter that goes with it: the filter knows the adapter's routes. */
 export function createHttpEdge(
   options: HttpOptions,
@@ -91,12 +96,13 @@ export function createHttpEdge(
   headersTimeoutMs: number = HEADERS_TIMEOUT_MS,
 ): HttpEdge {
   const timeouts = { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS };
+  const ofServer = { ...timeouts, shouldUpgradeCallback: isWebSocketUpgrade };
   const routes = new RouteMethods();
   const filter = new ProblemFilter(routes);
   const adapter = adapterWith({
     ...(tls === null
-      ? { http: timeouts }
-      : { https: { ...tls.options, ...timeouts, handshakeTimeout: headersTimeoutMs } }),
+      ? { http: ofServer }
+      : { https: { ...tls.options, ...ofServer, handshakeTimeout: headersTimeoutMs } }),
     bodyLimit: options.requestBytesMax,
     trustProxy: options.tlsElsewhere && isProxyInFront,
     requestTimeout: REQUEST_TIMEOUT_MS,

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { VIEW_DEFAULTS, isTidelineError } from '#kernel';
 import { APPS, OPTION_NAMES, OPTION_TABLE } from './option-table.js';
 import { fallbackText, optionsHelp } from './options-help.js';
@@ -354,7 +354,7 @@ describe('option errors', () => {
     expect(() => load({ argv })).toThrow(expect.not.stringContaining('hunter2') as unknown as string);
   });
 
-  test('are the only errors that any input causes', () => {
+  test('are the only errors that any input causes', async () => {
     const word = fc.oneof(
       fc.string(),
       fc.constantFrom(...OPTION_NAMES).map((name) => flagOf(name)),
@@ -368,7 +368,7 @@ describe('option errors', () => {
         return isTidelineError(error, 'bad-option');
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { maxLength: 6 }), fc.string(), (argv, yaml) => {
         expect(outcome({ argv, yaml })).toBe(true);
       }),

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteReader, asGroupId, asLogTime, asOffset, asTerm } from '#kernel';
 import { encodeBatch, stampBatch } from '#wire';
 import { IdempotencyKeys } from './idempotency-keys.js';
@@ -18,8 +18,8 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('copy' as const), n: fc.constant(0) }) },
 );
 
-test('idempotency keys are found until they expire, also after reuse and after an encode and decode', () => {
-  fc.assert(
+test('idempotency keys are found until they expire, also after reuse and after an encode and decode', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 100, maxLength: 400 }), (steps) => {
       let keys = new IdempotencyKeys();
       let model: { key: number; at: number }[] = [];

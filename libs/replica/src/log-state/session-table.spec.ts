@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteReader, asGroupId, asLogTime, asOffset, asTerm } from '#kernel';
 import { ControlKind, encodeBatch, encodeControlBatch, idempotencySession, producerSession, stampBatch } from '#wire';
 import { SessionTable, type SessionLimits } from './session-table.js';
@@ -82,8 +82,8 @@ const foldOf = (log: readonly Buffer[], table = new SessionTable(LIMITS)): Sessi
 };
 
 describe('the session table', () => {
-  test('is the same on every node that has the same log', () => {
-    fc.assert(
+  test('is the same on every node that has the same log', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const leader = new Leader(new SessionTable(LIMITS));
         for (const step of all) leader.play(step);
@@ -92,8 +92,8 @@ describe('the session table', () => {
     );
   });
 
-  test('reaches the same state when it is restored from its encoding midway', () => {
-    fc.assert(
+  test('reaches the same state when it is restored from its encoding midway', async () => {
+    await fc.assert(
       fc.property(steps, fc.nat(60), (all, at) => {
         const leader = new Leader(new SessionTable(LIMITS));
         for (const step of all) leader.play(step);
@@ -105,8 +105,8 @@ describe('the session table', () => {
     );
   });
 
-  test('never holds more than its limits', () => {
-    fc.assert(
+  test('never holds more than its limits', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const leader = new Leader(new SessionTable(LIMITS));
         for (const step of all) {
@@ -156,9 +156,9 @@ describe('the session table', () => {
     expect(Buffer.concat(new SessionTable().encode())[0]).toBe(1);
   });
 
-  test('rejects bytes that are not a valid table', () => {
+  test('rejects bytes that are not a valid table', async () => {
     expect(() => SessionTable.decode(new ByteReader(Buffer.from([7])))).toThrow('version 7');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         try {
           SessionTable.decode(new ByteReader(Buffer.from(bytes)));

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asGroupId, asLogTime, asNodeId, asOffset, asTerm } from '#kernel';
 import { ControlKind, encodeBatch, encodeControlBatch, idempotencySession, producerSession, stampBatch } from '#wire';
 import { LogState } from './log-state.js';
@@ -51,8 +51,8 @@ const split = (log: readonly Buffer[], at: number): { state: LogState; uncommitt
 
 const writers = fc.array(fc.nat(SESSIONS + 2), { maxLength: 20 });
 
-test('a batch gets the same verdict whether earlier batches are committed or not, and truncated ones do not count', () => {
-  fc.assert(
+test('a batch gets the same verdict whether earlier batches are committed or not, and truncated ones do not count', async () => {
+  await fc.assert(
     fc.property(writers, fc.nat(23), fc.nat(23), fc.nat(23), (all, a, b, c) => {
       const log = logOf(all);
       const [committed, later, end] = [a, b, c].map((at) => Math.min(at, log.length)).sort((x, y) => x - y);

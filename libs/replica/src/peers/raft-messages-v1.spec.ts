@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asGroupId, asLogTime, asNodeId, asOffset, asTerm, copyName, type GroupId } from '#kernel';
 import { encodeConfiguration, type Entry, type Message } from '#raft';
 import { ControlKind, encodeBatch, encodeControlBatch, stampBatch } from '#wire';
@@ -203,8 +203,8 @@ describe('a frame of messages', () => {
     }
   });
 
-  test('of arbitrary bytes is decoded without throwing', () => {
-    fc.assert(
+  test('of arbitrary bytes is decoded without throwing', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         const frame = Buffer.from(bytes);
         decoded(frame);
@@ -215,14 +215,14 @@ describe('a frame of messages', () => {
     );
   });
 
-  test('with any byte changed never yields a batch that was not sent', () => {
+  test('with any byte changed never yields a batch that was not sent', async () => {
     const [frame] = framesOf(messages.map((message) => [group, message]));
     const sent = new Set(
       messages.flatMap((message) =>
         message.type === 'append-request' ? message.entries.map((each) => Buffer.from(each.bytes).toString('hex')) : [],
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(frame.length - 1), fc.integer({ min: 1, max: 255 }), (at, change) => {
         const bad = Buffer.from(frame);
         bad[at] ^= change;

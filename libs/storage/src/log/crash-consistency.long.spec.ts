@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SeededRng, asGroupId, randomBelow, randomChance } from '#kernel';
 import type { PartitionLog, PersistRequest } from './partition-log.js';
 import { openPartitionLog } from './segmented-log.js';
@@ -113,8 +113,8 @@ describe('after a power failure at any step', () => {
     expect(cutShort).toBeGreaterThan(500);
   });
 
-  test('the log matches the model for random seeds too', () => {
-    fc.assert(
+  test('the log matches the model for random seeds too', async () => {
+    await fc.assert(
       fc.property(fc.integer(), (seed) => {
         runLives(seed, 3);
       }),

@@ -160,7 +160,7 @@ const startThread = (limitMs: number): void => {
     resourceLimits: { maxYoungGenerationSizeMb: 1 },
   };
   const thread = new Worker(new URL(import.meta.resolve('#view-files/watchdog-thread')), options);
-  thread.on('error', (error) => {
+  thread.on('error', (error: Error) => {
     Atomics.store(workerData.limit, 0, -1);
     warnOfFailure(error);
   });

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseJson } from '#maps';
 import { readPlainJson } from './plain-json.js';
 
@@ -31,9 +31,9 @@ test('a text with any one mistake is declined, or read as JSON.parse reads it', 
   expect(read).toBeGreaterThan(SAMPLE.length);
 });
 
-test('decimal fractions are rounded as JSON.parse rounds them', () => {
+test('decimal fractions are rounded as JSON.parse rounds them', async () => {
   const fractions = fc.stringMatching(/^-?(0\.\d{10,13}|[1-9]\d{0,6}\.\d{1,7})$/);
-  fc.assert(
+  await fc.assert(
     fc.property(fractions, (text) => void expect(readPlainJson(Buffer.from(text))).toBe(JSON.parse(text))),
     { numRuns: 2000 },
   );

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asLogTime, asOffset } from '#kernel';
 import { MapView } from '#maps';
 import type { RecordInput } from '#wire';
@@ -413,7 +413,7 @@ describe('foldView', () => {
     expect(later.states.size).toBe(0);
   });
 
-  test('equals the result of a host, however that is sliced and restarted', () => {
+  test('equals the result of a host, however that is sliced and restarted', async () => {
     const key = fc.constantFrom('a', 'b', 'c');
     const event: fc.Arbitrary<FoldedEvent> = fc.oneof(
       fc.record({
@@ -423,7 +423,7 @@ describe('foldView', () => {
       }),
       fc.record({ type: fc.constantFrom('paid', 'cancelled', 'else'), key }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.array(event, { minLength: 1, maxLength: 6 }), fc.nat(700)), {
           minLength: 1,

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Spans } from './large-states.js';
 import { jsonOfSpans, readSpans } from './span-json.js';
 
@@ -7,7 +7,7 @@ const read = (text: string): Spans | null => readSpans(Buffer.from(`1${text}1`),
 
 const SPAN = { start: 5, end: 9, rows: 2, inputs: [[], [40]] };
 
-test('a usual state has the bytes of JSON.stringify, and is read back', () => {
+test('a usual state has the bytes of JSON.stringify, and is read back', async () => {
   const whole = fc.oneof(
     fc.maxSafeNat(),
     fc.nat(),
@@ -15,7 +15,7 @@ test('a usual state has the bytes of JSON.stringify, and is read back', () => {
   );
   const few = { maxLength: 3 };
   const span = fc.record({ start: whole, end: whole, rows: whole, inputs: fc.array(fc.array(whole, few), few) });
-  fc.assert(
+  await fc.assert(
     fc.property(whole, fc.array(span, few), (clock, open) => {
       const text = JSON.stringify({ clock, open });
       expect(jsonOfSpans({ clock, open })?.toString()).toBe(text);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TidelineError } from '#kernel';
 import { parseJson } from '#platform';
 import { decodeRecords, encodeBatch } from '#wire';
@@ -29,8 +29,8 @@ const safeJson = fc
   .filter((value) => isJson(JSON.stringify(value)));
 
 describe('a record in JSON', () => {
-  test('round-trips its key and value', () => {
-    fc.assert(
+  test('round-trips its key and value', async () => {
+    await fc.assert(
       fc.property(safeJson, fc.string({ minLength: 1, unit: 'grapheme' }), (value, key) => {
         const back = roundTrip({ key, value });
         expect(back['key']).toBe(key);
@@ -39,8 +39,8 @@ describe('a record in JSON', () => {
     );
   });
 
-  test('round-trips arbitrary bytes', () => {
-    fc.assert(
+  test('round-trips arbitrary bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1 }), fc.uint8Array(), (key, value) => {
         const back = roundTrip({
           keyBase64: Buffer.from(key).toString('base64'),
@@ -81,8 +81,8 @@ describe('a record in JSON', () => {
     ).toMatch(/^\[\[/);
   });
 
-  test('is parsed or rejected, and no input throws another error', () => {
-    fc.assert(
+  test('is parsed or rejected, and no input throws another error', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.jsonValue(), fc.object()), (json) => {
         try {
           recordOfJson(json, DEFAULT_LIMITS);
@@ -96,7 +96,7 @@ describe('a record in JSON', () => {
 
   test('lines are parsed or rejected, and parsing many yields to the event loop', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), async (bytes) => {
+      fc.property(fc.uint8Array({ maxLength: 200 }), async (bytes) => {
         await recordsOfLines(Buffer.from(bytes), DEFAULT_LIMITS).catch((error: unknown) =>
           expect(error).toMatchObject({ outcome: 'rejected' }),
         );

@@ -1,14 +1,14 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asOffset, systemClock } from '#kernel';
 import { formatPosition, parsePosition, parseStart as parseStartBy } from './stream-position.js';
 
 const parseStart = (text: string) => parseStartBy(text, systemClock);
 
 describe('a stream position', () => {
-  test('is unchanged by formatting and parsing', () => {
+  test('is unchanged by formatting and parsing', async () => {
     const offsets = fc.dictionary(fc.nat(255).map(String), fc.nat(), { minKeys: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(offsets, (byPartition) => {
         const position = new Map(Object.entries(byPartition).map(([p, o]) => [Number(p), asOffset(o)]));
         expect(parsePosition(formatPosition(position), 'x')).toEqual(position);
@@ -23,8 +23,8 @@ describe('a stream position', () => {
     },
   );
 
-  test('throws only bad-request, whatever the text', () => {
-    fc.assert(
+  test('throws only bad-request, whatever the text', async () => {
+    await fc.assert(
       fc.property(fc.string(), (text) => {
         for (const parse of [parseStart, (t: string) => parsePosition(t, 'x')]) {
           try {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asOffset, SeededRng } from '#kernel';
 import { encodeBatch } from '#wire';
 import type { ViewQuery } from '#views';
@@ -79,10 +79,10 @@ describe('a tail', () => {
 
   test('gives every record once and in order, however its reader pauses, and resumes exactly where it was', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(fc.nat(2), fc.integer({ min: 1, max: 6 })), { minLength: 1, maxLength: 12 }),
-        fc.infiniteStream(fc.integer({ min: 1, max: 9 })),
-        fc.infiniteStream(fc.boolean()),
+        fc.iterator(fc.integer({ min: 1, max: 9 }), { minLength: Infinity }),
+        fc.iterator(fc.boolean(), { minLength: Infinity }),
         async (batches, runs, cuts) => {
           const { services, append, until, time } = await start(3);
           const seen: { partition: number; offset: number; value: string }[] = [];
@@ -90,7 +90,7 @@ describe('a tail', () => {
           let written = 0;
           let resume = (): void => undefined;
           const follow = async (): Promise<TailStream> => {
-            let left = runs.next().value;
+            let left = runs.next().value!;
             const after = position === '' ? null : parsePosition(position, 'position');
             const tail = await until(services.tail(SYSTEM_USER, { ...EARLIEST, after }));
             void tail.giveTo({
@@ -98,7 +98,7 @@ describe('a tail', () => {
                 seen.push({ partition, offset: record.offset, value: String(record.value) });
                 position = tail.positionText;
                 if (--left > 0) return true;
-                left = runs.next().value;
+                left = runs.next().value!;
                 return false;
               },
               whenReady: (callback) => (resume = callback),

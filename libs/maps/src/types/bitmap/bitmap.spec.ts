@@ -1,13 +1,13 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TypedEntry } from '../../testing/typed-entry.js';
 import { BUILT_IN_TYPES } from '../built-in-types.js';
 
 const entry = (): TypedEntry => new TypedEntry(BUILT_IN_TYPES);
 
-test('a bitmap matches a growing array of bits, most significant bit first', () => {
+test('a bitmap matches a growing array of bits, most significant bit first', async () => {
   const step = fc.tuple(fc.nat(60), fc.constantFrom(0, 1));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { minLength: 1, maxLength: 20 }),
       fc.integer({ min: -9, max: 9 }),

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TypedEntry } from '../../testing/typed-entry.js';
 import { BUILT_IN_TYPES } from '../built-in-types.js';
 
@@ -47,8 +47,8 @@ test('incrbyfloat adds and formats doubles as JavaScript does, and rejects infin
   ]);
 });
 
-test('a counter is the sum of its increments', () => {
-  fc.assert(
+test('a counter is the sum of its increments', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: -(2 ** 40), max: 2 ** 40 }), { maxLength: 30 }), (steps) => {
       const e = entry();
       let sum = 0;

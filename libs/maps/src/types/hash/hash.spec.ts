@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TypedEntry } from '../../testing/typed-entry.js';
 import { hashType } from './hash.js';
 
@@ -15,8 +15,8 @@ const step = fc.oneof(
   }),
 );
 
-test('a hash matches a Map whose fields are sorted by bytes', () => {
-  fc.assert(
+test('a hash matches a Map whose fields are sorted by bytes', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const e = new TypedEntry([hashType]);
       const model = new Map<string, string>();

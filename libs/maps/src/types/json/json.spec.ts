@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TypedEntry } from '../../testing/typed-entry.js';
 import { BUILT_IN_TYPES } from '../built-in-types.js';
 
@@ -46,8 +46,8 @@ describe('json.merge', () => {
   });
 });
 
-test('json.get returns what json.set stored, and the value of the entry is its JSON text', () => {
-  fc.assert(
+test('json.get returns what json.set stored, and the value of the entry is its JSON text', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue({ maxDepth: 4 }), fc.string(), (value, name) => {
       fc.pre(!/^(__proto__|constructor|prototype)$/.test(name) && !/__proto__|constructor|prototype/.test(json(value)));
       const e = document({ before: 1 });

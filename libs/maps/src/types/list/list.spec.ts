@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TypedEntry } from '../../testing/typed-entry.js';
 import { listType } from './list.js';
 
@@ -56,8 +56,8 @@ const model = (list: readonly string[], name: string, args: readonly (string | n
   return [[...list.slice(0, place), texts[2], ...list.slice(place)], list.length + 1];
 };
 
-test('list commands match an array model', () => {
-  fc.assert(
+test('list commands match an array model', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), position, position, (steps, start, stop) => {
       const e = new TypedEntry([listType]);
       let list: string[] = [];

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TypedEntry } from '../../testing/typed-entry.js';
 import { setType } from './set.js';
 
@@ -9,8 +9,8 @@ const step = fc.oneof(
   fc.tuple(fc.constant('srem' as const), fc.array(member, { minLength: 1, maxLength: 4 })),
 );
 
-test('a set matches a Set whose members are sorted by bytes', () => {
-  fc.assert(
+test('a set matches a Set whose members are sorted by bytes', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const e = new TypedEntry([setType]);
       const model = new Set<string>();

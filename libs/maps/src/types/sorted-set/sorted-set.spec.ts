@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TypedEntry } from '../../testing/typed-entry.js';
 import { sortedSetType } from './sorted-set.js';
 
@@ -16,8 +16,8 @@ const step = fc.oneof(
   fc.record({ name: fc.constant('zrem' as const), member }),
 );
 
-test('members are ordered by score, then by bytes', () => {
-  fc.assert(
+test('members are ordered by score, then by bytes', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), score, score, (steps, min, max) => {
       const e = new TypedEntry([sortedSetType]);
       const model = new Map<string, number>();

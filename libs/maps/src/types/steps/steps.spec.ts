@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { asLogTime } from '#kernel';
 import { COPY_ENTRY, encodeGuard, encodeOp, type RecordInput } from '#wire';
 import { MapView } from '../../map/map-view.js';
@@ -64,8 +64,8 @@ class Entries {
 }
 
 describe('commands on entry copies', () => {
-  test('return the same results as a view, and their steps leave the same entries', () => {
-    fc.assert(
+  test('return the same results as a view, and their steps leave the same entries', async () => {
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 12 }), fc.array(command, { maxLength: 12 }), (before, drawn) => {
         const [one, other] = [new Entries(), new Entries()];
         for (const entries of [one, other]) for (const each of before) entries.append(recordsOf(each));
