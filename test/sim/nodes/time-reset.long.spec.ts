@@ -789,9 +789,11 @@ test(
     expect(await accident.values('readings')).toEqual(Array.from({ length: sent }, (_, value) => value));
     const sums = await accident.values<{ windowStart: string; n: number }>('sums');
     expect(total(sums)).toBe(sent);
-    // The messages between the wrong start and the reset have got timestamps of the wrong date.
+    // The messages between the wrong start and the reset get timestamps of the wrong date, once the intake has passed that date.
     const windows = sums.map(({ windowStart, n }) => [Date.parse(windowStart), n]);
-    expect(windows.filter(([start]) => start < Date.now())).toEqual([...before, ...after]);
+    const isOfRightClock = ([start]: number[]) =>
+      start <= before.at(-1)![0] || (start >= after[0][0] && start < Date.now());
+    expect(windows.filter(isOfRightClock)).toEqual([...before, ...after]);
     // Every restore makes the intake report that it may lack messages.
     expect(await accident.problems()).toEqual([expect.stringMatching(/^intake-gap/)]);
   }),

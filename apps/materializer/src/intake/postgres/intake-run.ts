@@ -127,7 +127,9 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
     else if (writer.appendedBefore <= wanted)
       await waitAtMost(this.parts.scheduler, TIME_PATIENCE_MS, this.untilEnd(writer));
     this.assertFed(name);
-    return writer.appendedBefore;
+    const { appendedBefore } = writer;
+    if (wanted !== null) await this.state.promiseTime(appendedBefore);
+    return appendedBefore;
   }
 
   /**
@@ -289,6 +291,7 @@ export class IntakeRun implements WriterRun, CopyingRun, SealingRun {
     const writer = new ChangeWriter(this, parts, { ...state.progress, keptFrom }, (sink) =>
       session.stream({ from: keptFrom, confirmed: keptFrom }, sink),
     );
+    writer.passTime(state.progress.timeMin ?? 0);
     const holds = new IntakeHolds(writer, () => this.untilEnd(writer), parts);
     this.following = { writer, copies: new CopyQueue(this, writer, parts), holds };
     await this.follow(this.following);

@@ -28,6 +28,8 @@ export interface Progress {
   readonly skippedTo?: number | undefined;
   /** The last transaction before `position`. */
   readonly last: Commit | null;
+  /** Streams have been told that no further record has an earlier timestamp. A source whose clock is behind would break that after a takeover. */
+  readonly timeMin?: number | undefined;
   /** The `sequences` of each topic's target, by the topic's `group`. */
   readonly sequences: Readonly<Record<number, readonly number[]>>;
 }
@@ -70,6 +72,7 @@ export class IntakeState {
   /** The position in the last record that was appended. Only this one may be confirmed to the source. */
   storedPosition: number;
   private storedTopics: string;
+  private lastPromise: Promise<void> = Promise.resolve();
 
   private constructor(
     private readonly record: FencedRecord,
@@ -98,13 +101,20 @@ export class IntakeState {
     else if (topic.fingerprint !== null) topic.gap ??= reason;
   }
 
+  /** Resolves when later runs, too, will give no record a timestamp below this time. */
+  promiseTime(time: number): Promise<void> {
+    if (time <= (this.progress.timeMin ?? 0)) return this.lastPromise;
+    this.progress = { ...this.progress, timeMin: time };
+    return (this.lastPromise = this.save());
+  }
+
   /** Notes that the source cannot go on from the position. */
   startOver(reason: string): void {
     for (const topic of this.topics) {
       this.miss(topic, reason);
       Object.assign(topic, { fingerprint: null, from: 0 });
     }
-    this.progress = { ...this.progress, position: 0, last: null };
+    this.progress = { ...this.progress, position: 0, last: null, timeMin: undefined };
   }
 
   /** Appends the state as it is when the earlier saves have ended. After a failure, every later save fails. */
