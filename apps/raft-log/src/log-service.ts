@@ -1,11 +1,13 @@
 import { Inject, type OnModuleInit } from '@nestjs/common';
-import { LEVEL_OF, META_GROUP, NO_NODE, type GroupId, type Offset } from '#kernel';
+import { LEVEL_OF, META_GROUP, NO_NODE, waitAtMost, type GroupId, type Offset } from '#kernel';
 import { ELECTION_GRACE_MS, FaultJudge, HealthRegistry, MetricsHistory, PLATFORM, type Platform } from '#platform';
 import type { Group } from '#replica';
 import { LogProcess } from './log-process.js';
 import { openMsOf } from './node-transactions.js';
 
 const METADATA = '__meta';
+/** A probe of readiness waits this long for the leader of the metadata. */
+const ASK_MS_MAX = 250;
 
 interface NamedGroup {
   readonly id: GroupId;
@@ -40,6 +42,9 @@ const TRANSACTION_METRICS = {
 export class LogService implements OnModuleInit {
   /** The groups as of an offset of the metadata. */
   private named: { readonly offset: Offset | undefined; readonly groups: readonly NamedGroup[] } | null = null;
+  /** The end of the metadata at a time after this node's start, once their leader has told it. */
+  private startOffset: Offset | null = null;
+  private asking: Promise<unknown> | null = null;
 
   constructor(
     @Inject(LogProcess) private readonly log: LogProcess,
@@ -55,7 +60,8 @@ export class LogService implements OnModuleInit {
   async onModuleInit(): Promise<void> {
     const { log } = this;
     const leaders = new FaultJudge(log.environment.clock, ELECTION_GRACE_MS);
-    this.health.register('leader', () => {
+    this.health.register('leader', async () => {
+      const hasCurrentRecord = await this.hasMetadataOfStart();
       const groups = this.groups().filter(({ id }) => log.isVoter(id));
       const without = groups.filter(({ id }) => (log.node.group(id)?.leader ?? NO_NODE) === NO_NODE);
       // A node that knows the leader of the metadata is with the majority, so a partition without a leader has none for any node.
@@ -67,8 +73,8 @@ export class LogService implements OnModuleInit {
           detail: 'the topics of --topics are being created',
           progress: log.topics.length,
         });
-      if (without.length === 0 && log.record?.state === 'away')
-        return leaders.failed({ isOwn, detail: 'the cluster still counts this node as away' });
+      if (without.length === 0 && (!hasCurrentRecord || log.record?.state === 'away'))
+        return leaders.failed({ isOwn, detail: 'the cluster may still count this node as away' });
       if (without.length === 0) return leaders.passed(`${groups.length} partitions`);
       const names = without.map(({ topic, partition }) => `${topic}/${partition}`);
       return leaders.failed({ isOwn, detail: `no leader of ${names.join(', ')}` });
@@ -107,6 +113,23 @@ export class LogService implements OnModuleInit {
     log.local.metricsHistory = this.history;
     await log.start();
     log.otherClusters.start();
+  }
+
+  /** A restarted node knows the leader before it has the metadata that were written meanwhile, which may count it as away. */
+  private async hasMetadataOfStart(): Promise<boolean> {
+    const { node, commandLog, environment, follower } = this.log;
+    const metadata = node.group(META_GROUP);
+    // A node in a region that is cut off has nobody to ask, and serves what it has.
+    if (!metadata || metadata.leader === NO_NODE) return true;
+    if (metadata.isLeader) this.startOffset ??= metadata.commitOffset;
+    if (this.startOffset === null) {
+      this.asking ??= commandLog.controller.describe().then(
+        ({ metadataOffset }) => (this.startOffset ??= metadataOffset),
+        () => (this.asking = null),
+      );
+      await waitAtMost(environment.scheduler, ASK_MS_MAX, this.asking);
+    }
+    return this.startOffset !== null && follower !== null && follower.metadata.offset >= this.startOffset;
   }
 
   private groups(): readonly NamedGroup[] {
