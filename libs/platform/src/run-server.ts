@@ -42,7 +42,8 @@ export const createApp = async (
 
 /** Starts the application at the HTTP port of the options. A stop that comes meanwhile waits for the start. */
 export const listen = async ({ options, stop }: Platform, app: INestApplication): Promise<void> => {
-  const listening = app.listen(options.httpPort, options.bind);
+  // If `listen` itself initialized the application, a stop meanwhile would make it wait for that stop, and then fail.
+  const listening = app.init().then(() => app.listen(options.httpPort, options.bind));
   stop.at('start', () => listening.catch(() => undefined));
   await listening;
 };
