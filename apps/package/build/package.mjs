@@ -102,7 +102,10 @@ await Promise.all([
     { minifyIdentifiers: true, lineLimit: 800 },
   ),
   // TypeORM names its errors after their classes.
-  bundle({ typeorm: 'typeorm' }, { minifyIdentifiers: true, keepNames: true, lineLimit: 800 }),
+  bundle(
+    { typeorm: 'typeorm' },
+    { files: { pg: SEPARATE.pg }, minifyIdentifiers: true, keepNames: true, lineLimit: 800 },
+  ),
   bundle(
     { tideline: 'dist/apps/cli/src/main.js' },
     { files: Object.fromEntries(LOADED_BY_COMMANDS.map((name) => [name, './program.cjs'])) },
