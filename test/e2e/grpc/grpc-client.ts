@@ -68,7 +68,8 @@ export class GrpcClient extends Client {
     private readonly metadata = new Metadata(),
     channel = credentials.createInsecure(),
   ) {
-    super(`127.0.0.1:${port}`, channel);
+    // grpc-js would send the address as the name of the TLS server, which Node refuses.
+    super(`127.0.0.1:${port}`, channel, { 'grpc.ssl_target_name_override': 'localhost' });
   }
 
   call(method: string, request: object = {}): Promise<Answer> {

@@ -49,6 +49,7 @@ if (hasKafkaBroker) {
       'offsets.topic.num.partitions': 1,
       'connections.max.reauth.ms': 2_000,
       'sasl.oauthbearer.jwks.endpoint.url': `${server.origin}/keys`,
+      'sasl.oauthbearer.expected.issuer': server.origin,
       'sasl.oauthbearer.expected.audience': 'kafka',
       [`${LISTENER}.sasl.jaas.config`]: `${CLASSES}.OAuthBearerLoginModule required;`,
       [`${LISTENER}.sasl.server.callback.handler.class`]: `${CLASSES}.OAuthBearerValidatorCallbackHandler`,

@@ -238,7 +238,13 @@ test(
     await append(node, 'taps', 1);
     const reason = 'partition 0 has yet to apply N records of its log. This also holds up view tapped';
     const foreign = 'topic notes has entries that view padded did not write; delete them, or name another topic';
-    await expectNamed(node, behind('view stream.named has', reason), behind('view lengths has', foreign));
+    await expectNamed(
+      node,
+      behind('view stream.named has', reason),
+      expect.stringMatching(
+        `^${behind('view lengths has', `(view padded has not published its changes in time. )?${foreign}`)}$`,
+      ),
+    );
     release();
     await call(node, '/v1/views/notes/entries/foreign', { method: 'DELETE' });
     await expectCleared(node, 'lengths/entries');

@@ -38,7 +38,7 @@ export class TokenServer {
 
   issue(): string {
     const iat = Math.floor(Date.now() / 1000);
-    const claims = { sub: 'tide', aud: this.audience, iat, exp: iat + 1 + this.lifetimeSeconds };
+    const claims = { iss: this.origin, sub: 'tide', aud: this.audience, iat, exp: iat + 1 + this.lifetimeSeconds };
     const signed = `${encoded({ alg: 'ES256', kid: 'first' })}.${encoded(claims)}`;
     const signature = sign('sha256', Buffer.from(signed), { key: this.keys.privateKey, dsaEncoding: 'ieee-p1363' });
     this.issued.push(`${signed}.${signature.toString('base64url')}`);
