@@ -34,7 +34,7 @@ const run = (program: string, args: readonly string[]): { status: number | null;
 };
 
 const cruise = (): { status: number | null; output: string } =>
-  run('dependency-cruiser/bin/dependency-cruise.mjs', ['--config', '.dependency-cruiser.cjs', 'apps', 'libs', 'test']);
+  run('dependency-cruiser/bin/dependency-cruiser.mjs', ['--config', '.dependency-cruiser.cjs', 'apps', 'libs', 'test']);
 
 describe('the import table', () => {
   const breaking: Record<string, { files: Record<string, string>; rule: string }> = {
