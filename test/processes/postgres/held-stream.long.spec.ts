@@ -90,9 +90,9 @@ import { BANK_SQL, bankViewsFile, expectRowsOf, moveIn, problemsOf, untilFollowi
     await set('synchronous_standby_names', '');
   });
 
-  (postgresMajorVersion() >= 17 ? test : test.skip)(
-    'reads and the status name the slots of synchronized_standby_slots that hold it back',
-    async () => {
+  // Earlier versions lack the setting.
+  if (postgresMajorVersion() >= 17)
+    test('reads and the status name the slots of synchronized_standby_slots that hold it back', async () => {
       for (const slot of ['replica_1', 'replica_2'])
         await server.sql(`SELECT pg_create_physical_replication_slot('${slot}', true)`);
       await set('synchronized_standby_slots', 'replica_1, Replica_2');
@@ -110,6 +110,5 @@ import { BANK_SQL, bankViewsFile, expectRowsOf, moveIn, problemsOf, untilFollowi
       await set('synchronized_standby_slots', '');
       await expectRowsOf(server, port);
       await untilTrue('the end of view-lag', async () => (await lags()).length === 0);
-    },
-  );
+    });
 });
