@@ -61,7 +61,9 @@ export class Upstream {
   ): Promise<T> {
     if (at?.maxLagMs !== 0 || ignoresHalt) return read(timeoutMs);
     const topics = this.topicsBefore(name, plans);
-    if (topics.every((topic) => this.writersOf(topic).length === 0 && !this.isBound(topic))) return read(timeoutMs);
+    const isPlain = (topic: string): boolean =>
+      this.writersOf(topic).length === 0 && this.isKnown(topic) && !this.isBound(topic);
+    if (topics.every(isPlain)) return read(timeoutMs);
     const deadlineMs = this.parts.clock.monotonicMs() + timeoutMs;
     const answer = this.drainAll(topics, timeoutMs).then(
       ({ lacks }) => {
@@ -118,16 +120,29 @@ export class Upstream {
     return abilitiesOf(this.parts.log.topics.find(({ name }) => name === topic)).needsDrain;
   }
 
+  private isKnown(topic: string): boolean {
+    return this.parts.log.topics.some(({ name }) => name === topic);
+  }
+
+  /** Resolves with null for a topic that does not exist, and so has no writes. */
+  private lookUp(topic: string): Promise<LogTopic | null> {
+    return this.parts.log.topic(topic).catch((thrown: unknown) => {
+      if (toTidelineError(thrown).code === 'unknown-topic') return null;
+      throw thrown;
+    });
+  }
+
   private leftMs({ deadlineMs }: Pick<Run, 'deadlineMs'>): number {
     return Math.max(1, Math.ceil(deadlineMs - this.parts.clock.monotonicMs()));
   }
 
   private drainTopic(topic: string, run: Run): Promise<unknown> {
-    const drained =
-      run.topics.get(topic) ??
-      (this.isBound(topic)
+    const drain = (): Promise<unknown> =>
+      this.isBound(topic)
         ? this.drainIntake(topic, run)
-        : Promise.all(this.writersOf(topic).map((writer) => this.drainWriter(writer, run))));
+        : Promise.all(this.writersOf(topic).map((writer) => this.drainWriter(writer, run)));
+    // A node that has just started knows no topics yet, and so would take a bound one for an ordinary one.
+    const drained = run.topics.get(topic) ?? (this.isKnown(topic) ? drain() : this.lookUp(topic).then(drain));
     run.topics.set(topic, drained);
     return drained;
   }
@@ -143,11 +158,7 @@ export class Upstream {
     // A publisher's host reads its view by default, and so drains what is before that.
     if (writer.kind === 'stream') await this.drainTopic(writer.source, run);
     for (let attempts = 0; ; attempts++) {
-      const source = await log.topic(writer.source).catch((thrown: unknown) => {
-        // A topic that does not exist has no writes.
-        if (toTidelineError(thrown).code === 'unknown-topic') return null;
-        throw thrown;
-      });
+      const source = await this.lookUp(writer.source);
       if (source === null) return;
       const partitions = writer.isPartitioned ? source.partitions : 1;
       try {

@@ -38,7 +38,11 @@ export const INTAKE_MUTANTS = {
     { file: 'libs/view-reads/src/read-points.js', find: 'abilitiesOf(topic).needsDrain', replace: 'false' },
   ],
   'derived-read-skips-the-intake': [
-    { file: `${APP}/derived/upstream.js`, find: '(this.isBound(topic) ?', replace: '(false ?' },
+    {
+      file: `${APP}/derived/upstream.js`,
+      find: 'this.isBound(topic) ? this.drainIntake',
+      replace: 'false ? this.drainIntake',
+    },
   ],
   'question-in-flight-is-shared': [
     { file: RUN, find: 'this.nextEnd = null;', replace: '' },
