@@ -243,6 +243,7 @@ module.exports = {
         pathNot: [
           '^libs/$2/',
           '^libs/client/src/internal\\.ts$',
+          '^libs/views/src/derived/read-fields\\.ts$',
           '^libs/[^/]+/src/(nest/|package/|testing/)?index\\.ts$',
           '^libs/[^/]+/src/testing/[^/]+\\.conformance\\.ts$',
         ],

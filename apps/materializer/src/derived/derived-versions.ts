@@ -76,6 +76,8 @@ export class DerivedVersions implements ServedView {
   private readonly scatteredTopics = new Set<string>();
   /** The ids of the plans whose functions have given a former row another result. */
   private readonly impurePlans = new Set<string>();
+  /** The ids of the plans with a function that has used more of a row than its code shows. */
+  private readonly wholeRowPlans = new Set<string>();
   private readonly bound: IntakeBound;
 
   constructor(
@@ -196,7 +198,8 @@ export class DerivedVersions implements ServedView {
       return { partitions: topic.partitions, isScattered, inPlace };
     });
     const target = known.find(({ name }) => name === plan.publishTo) ?? null;
-    return { plan, topics, target, layout: { partitions, owned, sources, isImpure } };
+    const needsWholeRows = this.wholeRowPlans.has(plan.id);
+    return { plan, topics, target, layout: { partitions, owned, sources, isImpure, needsWholeRows } };
   }
 
   private targetRejectionOf(plan: DerivedPlan, topics: readonly LogTopic[]): string {
@@ -225,6 +228,7 @@ export class DerivedVersions implements ServedView {
     for (const [i, { isLayoutOutdated }] of view.dataflow.sources.entries())
       if (isLayoutOutdated) this.scatteredTopics.add(topics[i].id);
     if (view.hasDrifted && !view.dataflow.deadRows.isRestored) this.impurePlans.add(plan.id);
+    if (view.dataflow.needsWholeRows) this.wholeRowPlans.add(plan.id);
     const placement = { ...this.layOut(plan, topics), target };
     const standIn = standInOf(view, placement);
     this.wasResumed ||= view.isLive;

@@ -1,6 +1,6 @@
 import type { ClusterDescription, LogTopic } from '#command-log';
 import { LEVEL_OF, TidelineError } from '#kernel';
-import { firstTopicOf, type PlannedViews } from '#views';
+import { SHARED_BYTES_MAX, SharedRows, firstTopicOf, type PlannedViews } from '#views';
 import type { DerivedDigest, FeedRequest, DrainRequest, NodeProblem, SplitObstacle } from '#wire';
 import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
 import type { Account } from '../memory/accounts.js';
@@ -23,7 +23,7 @@ import type { Leftovers } from '../maintenance/leftovers.js';
 
 const MAINTENANCE_MS = 1_000;
 
-export interface DerivedViewsOptions extends Omit<RunningViewHost, 'worked'> {
+export interface DerivedViewsOptions extends Omit<RunningViewHost, 'worked' | 'sharedRows'> {
   /** Without it, digests are not compared. */
   readonly digestIntervalMs?: number | undefined;
   readonly rounds: SnapshotRounds | null;
@@ -48,7 +48,9 @@ export class DerivedViews {
     readonly hosted: HostedViews,
     private readonly leftovers: Leftovers,
   ) {
-    this.parts = { ...options, worked: new Subject() };
+    const { memory } = options;
+    const sharedBytesMax = Math.min(SHARED_BYTES_MAX, memory.bytesAt('sharedRows'), memory.bytesAt('sharedHeap'));
+    this.parts = { ...options, sharedRows: new SharedRows(sharedBytesMax), worked: new Subject() };
     options.memory.holders.add(this);
     this.feedMemory = { bytes: 0, bytesMax: options.memory.bytesAt('feeds') };
     this.heldBytesMax = Math.min(this.feedMemory.bytesMax, options.memory.bytesAt('heldRows'));
@@ -96,6 +98,7 @@ export class DerivedViews {
       .subscribe(() => {
         for (const view of this.running) view.maintain();
         for (const view of this.running) if (view.isLive) this.shareScanNotes(view);
+        this.parts.sharedRows.age();
         this.parts.memory.check();
       });
     if (digestIntervalMs === undefined) return timers;
@@ -165,7 +168,13 @@ export class DerivedViews {
     const views = [...this.byName.values()].flatMap((all) =>
       all.running.map((it) => new DerivedAccount(it, all, this)),
     );
-    return [...views, { view: '', count: (tally) => void tally.add('workingState', bytes, bytes) }];
+    const { sharedRows } = this.parts;
+    const shared: Account = {
+      view: '',
+      count: (tally) => void tally.add('workingState', sharedRows.bytes, sharedRows.bytes),
+      abandon: () => sharedRows.clear(),
+    };
+    return [...views, shared, { view: '', count: (tally) => void tally.add('workingState', bytes, bytes) }];
   }
 
   /** Returns undefined if no derived view has the name. */

@@ -29,6 +29,9 @@ const THRESHOLDS = {
   conversions: [1, 'memory-max'],
   /** The rows that derived views hold back until a transaction is whole: such a view is built anew. `feeds` limits them too. */
   heldRows: [1 / 8, 'memory'],
+  /** The rows that derived views have parsed for each other: the oldest are dropped. */
+  sharedRows: [1 / 64, 'memory'],
+  sharedHeap: [1 / 32, 'heap'],
   /** The changes that wait in feeds: a feed drops them and starts over. */
   feeds: [1 / 8, 'heap'],
   /** The heap in the accounts of derived views: the largest halts. The rest is left for feeds, and for maps that double. */

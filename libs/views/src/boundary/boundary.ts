@@ -132,6 +132,8 @@ export class Boundary {
   reportsLosses = false;
   /** Set where a client applies events before it writes them. Reading such an event's offset ends the round, so only users' code does. */
   isBeforeWrite = false;
+  /** Counts how often a call has read the clock or a random number. Both follow from the time of the call's row. */
+  timeReads = 0;
   /** The first mistake of each kind. */
   readonly mistakes = new Map<MistakeKind, Mistake>();
   /** The calls that were stopped, by their ids. They are not run again. */

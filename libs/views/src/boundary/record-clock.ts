@@ -8,16 +8,21 @@
  *     in an application          for the time of each call, because its ORM and its decorators have kept the real `Date` and compare with it
  */
 import { createHash } from 'node:crypto';
-import { running } from './running-call.js';
+import { running, type Call } from './running-call.js';
 
 const NO_TIME = 'a function reads the clock behind an aggregate, where a row has no time, so hosts differ';
 const ARRIVAL_TIME =
   'a function reads the clock for a row from PostgreSQL, and gets the time at which that row arrived, so its result never follows the present';
 
+const noteTimeRead = (innermost: Call): void => {
+  for (let call: Call | null = innermost; call !== null; call = call.outer) call.boundary.timeReads++;
+};
+
 /** Returns the time of the running call, or null if the real clock applies. */
 const recordTime = (): number | null => {
   const { call } = running;
   if (call === null || running.hasRecordClock !== true) return null;
+  noteTimeRead(call);
   if (call.subject.logTime === null) call.boundary.report('clock', NO_TIME);
   // An index function is called within the call that stores its row.
   else if ((call.outer ?? call).subject.isFollowed === true) call.boundary.report('clock', ARRIVAL_TIME);
@@ -157,6 +162,7 @@ const nextBits = (state: Uint32Array): number => {
 const recordRandom = (): number => {
   const { call } = running;
   if (call === null) return systemRandom();
+  noteTimeRead(call);
   if (call.random === null) {
     const seed = createHash('sha256').update(call.boundary.nameOf(call.subject)).digest();
     call.random = Uint32Array.from([0, 4, 8, 12], (at) => seed.readUInt32LE(at));

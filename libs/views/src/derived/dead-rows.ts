@@ -38,6 +38,8 @@ interface FailingStep {
   readonly halts: boolean;
   /** Whether a table in PostgreSQL has a part in the step's rows. */
   readonly isFollowed: boolean;
+  /** Returns the whole row of a key for which the step may have got a narrow one, or else undefined. */
+  readonly wholeRowOf?: ((key: string) => unknown) | undefined;
 }
 
 const bytesOf = ({ key, value, error }: DeadRow): number =>
@@ -66,10 +68,11 @@ export class DeadRows {
   private readonly steps: StepFailures[] = [];
   private overruns = 0;
 
-  /** `sources` are those of the view. A row may have parts of all of them. */
+  /** `sources` are those of the view. A row may have parts of all of them. `checkCall` follows each call of a user's function. */
   constructor(
     readonly sources: readonly string[],
     readonly boundary: Boundary,
+    readonly checkCall: () => void = () => undefined,
   ) {}
 
   /** The number of rows that the published view leaves out. */
@@ -170,7 +173,9 @@ export class DeadRows {
       if (this.unpublished.has(id)) return true;
       more = events.length === limit;
       if (more) return false;
-      const { offset, step, key, value, isJson, error, place } = this.letters.get(id)!;
+      const letter = this.letters.get(id)!;
+      const { offset, step, key, isJson, error, place } = letter;
+      const value = this.steps.find(({ ids }) => ids.get(key) === id)!.valueOf(letter);
       events.push({
         partition,
         offset,
@@ -189,6 +194,9 @@ export class DeadRows {
   }
 }
 
+const listedValueOf = (text: string | undefined): string | null =>
+  text !== undefined && text.length <= VALUE_CHARS_MAX ? text : null;
+
 const jsonOf = (row: unknown): string | undefined => {
   try {
     return JSON.stringify(row);
@@ -199,6 +207,9 @@ const jsonOf = (row: unknown): string | undefined => {
 
 /** A function has given a former row another result than before, so the operators cannot take that row back. */
 export class Drift extends Error {}
+
+/** The view has skipped work on an assumption that has turned out false. The message completes "it is built, because …". */
+export class Rebuild extends Error {}
 
 /** The dead letters of one step. */
 export class StepFailures {
@@ -222,7 +233,12 @@ export class StepFailures {
     return this.list.sources;
   }
 
-  /** Calls the user's functions for a key's new row, inside the boundary. Returns undefined if there is no row, or if it fails and is listed. */
+  /** See `Boundary.timeReads`. */
+  get timeReads(): number {
+    return this.list.boundary.timeReads;
+  }
+
+  /** Calls the user's functions for a key's new row, inside the boundary. Returns undefined if there is no row, or if it fails and is listed. @throws Rebuild */
   attempt<Result>(
     key: string,
     row: unknown,
@@ -236,10 +252,12 @@ export class StepFailures {
     } catch (thrown) {
       this.add(key, thrown, { row });
       return undefined;
+    } finally {
+      this.list.checkCall();
     }
   }
 
-  /** Calls the functions again for the row that `attempt` has got last. Returns undefined if that row is listed. @throws Drift */
+  /** Calls the functions again for the row that `attempt` has got last. Returns undefined if that row is listed. @throws Drift or Rebuild */
   repeat<Result>(
     key: string,
     { row, time }: TimedRow,
@@ -249,8 +267,27 @@ export class StepFailures {
     try {
       return this.list.boundary.run(this.subjectOf(key, time), () => work(row, key));
     } catch (thrown) {
+      this.list.checkCall();
       // A call that is stopped only now says nothing about the function's results.
       throw thrown instanceof Overrun ? new Drift() : this.driftOf(key);
+    } finally {
+      this.list.checkCall();
+    }
+  }
+
+  /** Calls the functions for a row without any effect on the view. @throws what they throw */
+  peek<Result>(key: string, { row, time }: TimedRow, work: (row: unknown, key: string) => Result): Result {
+    return this.list.boundary.run(this.subjectOf(key, time), () => work(row, key));
+  }
+
+  /** Returns a letter's row as it is listed. The letter has only the fields that the step got, so the others come from the table. */
+  valueOf({ key, value }: DeadRow): string | null {
+    try {
+      const whole = this.of.wholeRowOf?.(key);
+      return whole === undefined ? value : listedValueOf(jsonOf(whole));
+    } catch {
+      // The table has a newer row by now, which does not fit its schema.
+      return value;
     }
   }
 
@@ -271,8 +308,7 @@ export class StepFailures {
     const { number, step, halts } = this.of;
     const offset = asOffset(hashOfEntry(bytesOfKey(key), Buffer.from(String(number))));
     const id = `${sortableNumber(offset)}${number} ${sortedBytesOf(key)}`;
-    const whole = text ?? jsonOf(row);
-    const value = whole !== undefined && whole.length <= VALUE_CHARS_MAX ? whole : null;
+    const value = listedValueOf(text ?? jsonOf(row));
     const { message, place = null, overrun } = this.list.boundary.failureOf(thrown);
     const [error, isOverrun] = [message.slice(0, ERROR_CHARS_MAX), overrun !== undefined];
     const letter = {

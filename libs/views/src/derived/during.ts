@@ -56,6 +56,11 @@ export class During extends Operator implements Sink {
 
   override connect(): void {
     this.givesFormer = this.canGet = this.input.canGet;
+    this.hasTableRows = this.input.hasTableRows;
+  }
+
+  override wholeRowOf(key: string): unknown {
+    return this.input.wholeRowOf(key);
   }
 
   get wantsFormer(): boolean {

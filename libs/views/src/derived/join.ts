@@ -2,9 +2,11 @@ import { LargeMap, SortedBytes, SortedLoad, TEXT_END, sortedBytesOf, textOfSorte
 import type { FrozenState, Loading } from '#maps';
 import { ownCopy } from '../boundary/copies.js';
 import type { StepFailures } from './dead-rows.js';
+import { RECHECKED_PARTNERS_MAX, type DroppedChanges } from './dropped-changes.js';
 import { Fingerprints, fingerprintOf } from './fingerprints.js';
 import { foreignKeyOf } from './foreign-keys.js';
 import { JoinSide, bytesOfJoined, measured, timeOfPair, type Measured } from './join-side.js';
+import { areSameIn, type Fields } from './narrow-rows.js';
 import { Operator, returned, timed, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
 import { MAP_ENTRY_BYTES, textBytes } from './rows.js';
 import type { JoinStep } from './steps.js';
@@ -22,6 +24,9 @@ export interface JoinOptions<Step = JoinStep> {
   readonly repeatsCalls: boolean;
   /** Gets work that must be done before the next change enters the chain. */
   readonly merges: Work[];
+  /** The fields that the join reads of each side's rows. The rows may have more, for another step that reads the same table. */
+  readonly fields: Readonly<Record<'left' | 'right', Fields>>;
+  readonly dropped: DroppedChanges;
 }
 
 /**
@@ -126,11 +131,20 @@ export class Join extends Operator {
       const isLarge = right !== undefined && right.bytes >= LARGE_ROW_BYTES && rights.keptBytes < LARGE_ROWS_BYTES_MAX;
       const before = rights.swap(key, rights.keeps || isLarge ? right : undefined) ?? repeated;
       if ((before ?? right) === undefined || formerRights.has(key)) return;
+      if (before !== undefined && right !== undefined && this.drops(key, before, right)) return;
       if (!this.load.isAhead && this.partnersOf(key, '', 1).length === 0) return;
       formerRights.set(key, before ?? null);
       this.bytes += MAP_ENTRY_BYTES + textBytes(key) + bytesOfJoined('', before);
     },
   } satisfies Sink;
+
+  /** Returns whether the change of a right row is dropped, because `combine` cannot see it. */
+  private drops(key: string, before: TimedRow, now: TimedRow): boolean {
+    const { fields, dropped } = this.options;
+    if (!areSameIn(fields.right, before.row, now.row)) return false;
+    const partners = dropped.isRewriting ? this.partnersOf(key, '', RECHECKED_PARTNERS_MAX + 1) : [];
+    return dropped.drops(partners.length);
+  }
 
   override get(key: string): TimedRow | undefined {
     const left = this.lefts.rowOf(key);

@@ -40,7 +40,9 @@ export class Operator {
   /** Whether it answers `get`. */
   canGet = false;
   /** Whether its rows are parsed from entries. No function has made them, so they need no check when they are given again. */
-  readonly isSource: boolean = false;
+  isSource = false;
+  /** Whether its rows are those of a table that is read in place. Only such rows may be narrow, since the table can give them whole again. */
+  hasTableRows = false;
   /** A running estimate for `heapBytes`. */
   protected bytes = 0;
   private isFormerWanted: boolean | null = null;
@@ -96,6 +98,11 @@ export class Operator {
     return undefined;
   }
 
+  /** Returns the whole row of a key whose row may be narrow, and otherwise undefined. @throws what the topic's schema throws */
+  wholeRowOf(_key: string): unknown {
+    return undefined;
+  }
+
   /** Passes on the changes that it has held back. */
   *flush(): Work {}
 
@@ -124,7 +131,7 @@ export class MapRows extends Operator implements Sink {
   private readonly leftOut = new Fingerprints(this);
 
   constructor(
-    private readonly input: Operator,
+    protected readonly input: Operator,
     private readonly change: (row: unknown, key: string) => unknown,
     private readonly failures: StepFailures,
   ) {
@@ -155,7 +162,13 @@ export class MapRows extends Operator implements Sink {
     if (former !== undefined && before === undefined) leftOut.remove(fingerprintOf(key));
     const next = failures.attempt(key, row, time, this.change);
     if (row !== undefined && next === undefined) leftOut.add(fingerprintOf(key));
+    if (next === undefined ? before === undefined : before !== undefined && this.drops(before.row, next)) return;
     this.emit(key, next, time, before);
+  }
+
+  /** Returns whether the change from one of its rows to another is dropped. */
+  protected drops(_before: unknown, _next: unknown): boolean {
+    return false;
   }
 
   override *freeze(state: FrozenState): Work {

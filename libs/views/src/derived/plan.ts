@@ -164,6 +164,12 @@ export class DerivedPlan {
     );
   }
 
+  /** Whether another derived view reads the source too. */
+  isShared({ view }: PlannedSource): boolean {
+    const plans = [...this.views.derived.values()].flat();
+    return plans.some((plan) => plan !== this && plan.sources.some((source) => source.view === view));
+  }
+
   /** Returns the derived view that a table's name stands for, and any other step as it is. */
   resolved(step: ChainStep): ChainStep {
     return (step.kind === 'table' ? this.views.newest(step.view)?.step : undefined) ?? step;

@@ -1,16 +1,15 @@
 import { partitionOf } from '#kernel';
 import { LargeMap, isAscii } from '#maps';
 import type { FeedChange, FeedSelection } from '#wire';
-import { ownCopy } from '../boundary/copies.js';
 import { bytesOfKey, scratchOf, textOfKey } from '../projection/key-text.js';
 import type { StepFailures } from './dead-rows.js';
+import type { DroppedChanges } from './dropped-changes.js';
 import { InPlacePartition } from './in-place-partition.js';
-import { Operator, timed, type TimedRow, type Work } from './operator.js';
+import { Operator, type Work } from './operator.js';
 import { LATE_KEY } from './partials.js';
 import type { PlannedSource } from './plan.js';
 import { parseRow, textBytes } from './rows.js';
 import { FedPartition, type FeedSource, type SourcePartition } from './source-partition.js';
-import type { ScannedEntry } from './source-scan.js';
 
 const CANDIDATE_BYTES = 300;
 
@@ -20,12 +19,11 @@ const keyOf = (bytes: string): string => (isAscii(bytes) ? bytes : textOfKey(Buf
 const partitionOfFed = (bytes: string, partitions: number): number =>
   partitions === 1 ? 0 : partitionOf(scratchOf(bytes), partitions);
 
-/** Parses the entry's text, unless another view has. The last view takes the row itself, and the others copies. @throws as `parseRow` */
-const rowOf = (entry: FeedChange & Partial<ScannedEntry>): unknown => {
-  if (entry.row === undefined && (entry.readers ?? 1) === 1) return parseRow(entry.value!);
-  entry.row ??= parseRow(entry.value!);
-  return --entry.readers! === 0 ? entry.row : ownCopy(entry.row);
-};
+/** A step that makes rows of a source's entries. */
+export interface EntrySink {
+  /** `former` is null if the key had no row, or if the source does not tell. */
+  take(key: string, entry: FeedChange | null, former: FeedChange | null): void;
+}
 
 export interface SourceLayout {
   readonly partitions: number;
@@ -35,9 +33,9 @@ export interface SourceLayout {
   readonly inPlace?: 'all' | 'owned' | 'none';
 }
 
-/** The rows of one source, from the feeds of its partitions. */
+/** One source, from the feeds of its partitions. A table's entries go to `tables`, and partial aggregates to the sinks. */
 export class SourceRows extends Operator implements FeedSource {
-  override readonly isSource = true;
+  readonly tables: EntrySink[] = [];
   readonly partitions: SourcePartition[] = [];
   /** The numbers of the partitions that are read. */
   readonly needed = new Set<number>();
@@ -54,6 +52,7 @@ export class SourceRows extends Operator implements FeedSource {
     readonly layout: SourceLayout,
     private readonly failures: Readonly<Record<'unread' | 'misplaced', StepFailures>>,
     private readonly merges: readonly Work[],
+    private readonly dropped: DroppedChanges,
   ) {
     super();
   }
@@ -93,11 +92,22 @@ export class SourceRows extends Operator implements FeedSource {
     }
   }
 
-  override get(key: string): TimedRow | undefined {
+  /** Returns the entry that it has last passed on for the key, or null if that gave no row. The source must be read in place. */
+  entryOf(key: string): FeedChange | null {
     const bytes = isAscii(key) ? key : bytesOfKey(key).toString('latin1');
     // Several texts stand for these bytes, and only one of them is the key of their row.
-    if (bytes !== key && keyOf(bytes) !== key) return undefined;
-    return this.timedRowOf(key, this.inPlace[partitionOfFed(bytes, this.layout.partitions)].appliedEntry(bytes));
+    if ((bytes !== key && keyOf(bytes) !== key) || this.failures.unread.has(key)) return null;
+    return this.inPlace[partitionOfFed(bytes, this.layout.partitions)].appliedEntry(bytes);
+  }
+
+  /** Returns the value of an entry's JSON. An entry that cannot be parsed is listed, and is no row. */
+  parse(key: string, { value: text }: FeedChange): unknown {
+    try {
+      return parseRow(text!);
+    } catch (thrown) {
+      this.failures.unread.add(key, thrown, { text: text! });
+      return undefined;
+    }
   }
 
   take(from: SourcePartition, key: string, change: FeedChange | null, former?: FeedChange | null): void {
@@ -138,21 +148,14 @@ export class SourceRows extends Operator implements FeedSource {
     return latest[1];
   }
 
-  /** An entry that cannot be parsed is listed, and is no row. */
-  private emitEntry(bytes: string, entry: FeedChange | null, former: FeedChange | null = null): void {
+  private emitEntry(bytes: string, given: FeedChange | null, replaced: FeedChange | null = null): void {
+    const { dropped, failures } = this;
     const key = keyOf(bytes);
-    const before = this.passesFormer ? this.timedRowOf(key, former) : undefined;
-    let row: unknown;
-    this.failures.unread.clear(key);
-    try {
-      if (entry !== null && entry.value !== null) row = rowOf(entry);
-    } catch (thrown) {
-      this.failures.unread.add(key, thrown, { text: entry!.value! });
-    }
-    this.emit(key, row, entry?.logTime ?? null, before);
-  }
-
-  private timedRowOf(key: string, entry: FeedChange | null): TimedRow | undefined {
-    return entry === null || this.failures.unread.has(key) ? undefined : timed(parseRow(entry.value!), entry.logTime);
+    const entry = given?.value === null ? null : given;
+    const former = failures.unread.has(key) ? null : replaced;
+    failures.unread.clear(key);
+    dropped.isRewriting = former !== null && former.value === entry?.value;
+    for (const table of this.tables) table.take(key, entry, former);
+    dropped.isRewriting = false;
   }
 }

@@ -1,6 +1,7 @@
 import { SLOTS, asLogTime, hashKey, slotOf } from '#kernel';
 import { COLLECTION_TYPE_PREFIX, consumedValueOf, type MapView, type StoredEntry } from '#maps';
 import type { FeedChange } from '#wire';
+import type { RowOrigin } from './shared-rows.js';
 
 /** The number of cursor positions (libs/maps/src/map/hash-scan.ts). */
 const POSITIONS = 2 ** 32;
@@ -13,16 +14,18 @@ const ALWAYS = asLogTime(0);
 
 /** An entry of a page. All scans that get the page have the same object, so that its text is parsed once. */
 export interface ScannedEntry extends FeedChange {
-  /** The scans that have yet to take the row. */
-  readers: number;
+  /** The number of scans that get the page. */
+  readonly readers: number;
+  /** The row that the first of them has made. The others copy it, if theirs would have the same origin. */
   row: unknown;
+  origin: RowOrigin | null;
 }
 
 /** The entries between two positions. A text is the key of an entry that had no room in the page. */
 export type ScanPage = readonly (ScannedEntry | string)[];
 
 /** Returns the entry as a row's text, with a collection as JSON. One in blocks is too large for a row. */
-export const changeOfStored = (view: MapView, stored: StoredEntry, key: string): ScannedEntry => {
+export const changeOfStored = (view: MapView, stored: StoredEntry, key: string): FeedChange => {
   const contentType = view.contentTypeOf(stored);
   const isCollection = contentType?.startsWith(COLLECTION_TYPE_PREFIX) === true;
   const textOf = (): string => consumedValueOf({ value: stored.value, contentType }).value.toString();
@@ -31,8 +34,6 @@ export const changeOfStored = (view: MapView, stored: StoredEntry, key: string):
     value: stored.isInBlocks ? '' : isCollection ? textOf() : stored.valueText,
     expiresAt: stored.expiresAt === Infinity ? null : asLogTime(stored.expiresAt),
     logTime: asLogTime(stored.logTime),
-    readers: 1,
-    row: undefined,
   };
 };
 
@@ -119,9 +120,8 @@ export class SourceScan {
       const key = stored.chunk.toString('latin1', stored.keyStart, stored.keyEnd);
       if (stored.valueLength > bytesLeft) return key;
       bytesLeft -= stored.valueLength;
-      const entry = changeOfStored(view, stored, key);
-      entry.readers = scans.length;
-      return entry;
+      const { value, expiresAt, logTime } = changeOfStored(view, stored, key);
+      return { key, value, expiresAt, logTime, readers: scans.length, row: undefined, origin: null };
     });
     for (const scan of scans) scan.receive(items, (next ?? POSITIONS) - from);
   }

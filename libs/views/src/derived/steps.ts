@@ -236,6 +236,9 @@ export const inputsOf = (step: ChainStep): readonly ChainStep[] => {
   return 'input' in step ? [step.input] : [];
 };
 
+/** Whether the step combines a row with each of its partners. */
+export const hasPairs = ({ kind }: ChainStep): boolean => kind === 'joinMany' || kind === 'leftJoinMany';
+
 export const isRowStep = (step: ChainStep): step is RowStep =>
   step.kind === 'filter' || step.kind === 'map' || step.kind === 'flatMap';
 

@@ -2,7 +2,7 @@ import { confidential } from '#kernel';
 import { readList, type FrozenState, type Loading } from '#maps';
 import type { DeclaredTopic } from '../topics/topic.js';
 import type { StepFailures } from './dead-rows.js';
-import type { Sink, Work } from './operator.js';
+import type { Work } from './operator.js';
 import { MAP_ENTRY_BYTES } from './rows.js';
 
 /** Learns of rows that fit again or are deleted, once the view's rows reflect that. */
@@ -40,18 +40,16 @@ export class UnfitRows {
     return this.steps.some(({ keys }) => keys.has(key));
   }
 
-  /** Returns a sink for the step that parses a table's rows, and lists those that do not fit in `failures`. */
-  sinkOf(failures: StepFailures, declared: DeclaredTopic): Sink {
+  /** Returns the function that the step which parses a table's rows calls for each change. That step lists the unfit rows in `failures`. */
+  noterOf(failures: StepFailures, declared: DeclaredTopic): (key: string, isUnfit: boolean) => void {
     failures.remedy = remedyOf(declared);
     const [keys, mended] = [new Set<string>(), new Set<string>()];
     this.steps.push({ keys, mended });
-    return {
-      put: (key, row) => {
-        if (row === undefined && failures.has(key)) {
-          keys.add(key);
-          mended.delete(key);
-        } else if (keys.size > 0 && keys.has(key)) mended.add(key);
-      },
+    return (key, isUnfit) => {
+      if (isUnfit) {
+        keys.add(key);
+        mended.delete(key);
+      } else if (keys.size > 0 && keys.has(key)) mended.add(key);
     };
   }
 

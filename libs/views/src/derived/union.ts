@@ -5,6 +5,7 @@ export class Union extends Operator {
   override connect(): void {
     this.givesFormer = this.inputs.every(({ givesFormer }) => givesFormer);
     this.canGet = this.inputs.every(({ canGet }) => canGet);
+    this.hasTableRows = this.inputs.every(({ hasTableRows }) => hasTableRows);
   }
 
   /** Returns the sink for the input with this number. */
@@ -19,6 +20,14 @@ export class Union extends Operator {
   }
 
   override get(key: string): TimedRow | undefined {
-    return this.inputs.find((_, number) => key.startsWith(`${number}/`))?.get(key.slice('0/'.length));
+    return this.inputOf(key)?.get(key.slice('0/'.length));
+  }
+
+  override wholeRowOf(key: string): unknown {
+    return this.inputOf(key)?.wholeRowOf(key.slice('0/'.length));
+  }
+
+  private inputOf(key: string): Operator | undefined {
+    return this.inputs.find((_, number) => key.startsWith(`${number}/`));
   }
 }

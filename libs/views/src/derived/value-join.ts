@@ -7,9 +7,10 @@ import { IndexedSide, valueOf, type Change } from './indexed-side.js';
 import { bytesOfJoined, measured, timeOfPair, type JoinedRow, type Measured } from './join-side.js';
 import { keyOfPair, keysOfPair, shownValueOf, textOfValue, type PairKeys } from './join-texts.js';
 import type { JoinOptions } from './join.js';
+import { areSameIn } from './narrow-rows.js';
 import { Operator, returned, timed, type RowTime, type Sink, type TimedRow, type Work } from './operator.js';
 import { MAP_ENTRY_BYTES, textBytes } from './rows.js';
-import type { ValueJoinStep } from './steps.js';
+import { hasPairs, type ValueJoinStep } from './steps.js';
 
 /** Stands for null among the values of left rows that the result needs nonetheless. No right row has this value. */
 const NO_VALUE = '';
@@ -58,7 +59,7 @@ export class ValueJoin extends Operator {
   ) {
     super([lefts, rights]);
     const { step, failures, merges } = options;
-    this.hasPairs = step.kind === 'joinMany' || step.kind === 'leftJoinMany';
+    this.hasPairs = hasPairs(step);
     this.loneIfMatched = step.kind === 'joinMany' ? null : step.kind === 'whereExists';
     this.lefts = new IndexedSide(lefts, failures.left, this.measureLeft, merges);
     this.rights = new IndexedSide(rights, failures.right, this.measureRight, merges);
@@ -74,6 +75,11 @@ export class ValueJoin extends Operator {
     rights.keeps = !(this.hasPairs ? rights.input.canGet : rights.input.givesFormer);
     this.left.wantsFormer = !lefts.keeps;
     this.right.wantsFormer = !rights.keeps;
+    this.hasTableRows = !this.hasPairs && lefts.input.hasTableRows;
+  }
+
+  override wholeRowOf(key: string): unknown {
+    return this.hasPairs ? undefined : this.lefts.input.wholeRowOf(key);
   }
 
   override get rows(): number {
@@ -171,10 +177,19 @@ export class ValueJoin extends Operator {
     if (from !== to) this.noteMove(side, key, from, to);
     if (!this.isBuilt) return;
     const earlier = side.changes.get(key);
+    if (earlier === undefined && from === to && this.drops(side, last!, now!)) return;
     const before = earlier === undefined ? last : earlier.before;
     side.changes.set(key, { before, now });
     this.bytes += bytesOfJoined(key, now);
     this.bytes += earlier === undefined ? bytesOfJoined(key, before) : -bytesOfJoined(key, earlier.now);
+  }
+
+  /** Returns whether the change of a row that has kept its value is dropped, because `combine` cannot see it. */
+  private drops(side: IndexedSide, last: JoinedRow, now: JoinedRow): boolean {
+    const { fields, dropped } = this.options;
+    const isLeft = side === this.lefts;
+    if (!this.hasPairs || !areSameIn(isLeft ? fields.left : fields.right, last.row, now.row)) return false;
+    return dropped.drops(dropped.isRewriting ? (isLeft ? this.rights : this.lefts).countOf(now.foreignKey!) : 0);
   }
 
   private noteMove(side: IndexedSide, key: string, from: string | null, to: string | null): void {

@@ -1,0 +1,144 @@
+import type { FeedChange } from '#wire';
+import type { DeclaredTopic } from '../topics/topic.js';
+import type { StepFailures } from './dead-rows.js';
+import type { DroppedChanges } from './dropped-changes.js';
+import { areSameIn, narrowCopyOf, narrowed, type Fields } from './narrow-rows.js';
+import { Operator, timed, type TimedRow } from './operator.js';
+import { parseRow } from './rows.js';
+import { isCopyable, type RowOrigin, type SharedRows } from './shared-rows.js';
+import type { SourceRows } from './source-rows.js';
+import type { ScannedEntry } from './source-scan.js';
+
+/** The step that runs a topic's schema. */
+export interface SchemaStep {
+  readonly declared: DeclaredTopic;
+  readonly check: (stored: unknown, key: string) => unknown;
+  readonly failures: StepFailures;
+  /** Is told of each change, and whether the new row is one that does not fit. */
+  readonly noteFit: (key: string, isUnfit: boolean) => void;
+}
+
+export interface TableRowsOptions {
+  /** Null if the chain names the table by a text, and so takes its JSON as it is. */
+  readonly schema: SchemaStep | null;
+  /** The fields that later steps read. */
+  readonly fields: Fields;
+  /** Selects the keys that this host needs; null: all. */
+  readonly owns: ((key: string) => boolean) | null;
+  readonly dropped: DroppedChanges;
+  readonly shared: SharedRows | null;
+  /** Whether other views read the source too. Otherwise nobody would ask for the rows of a change again. */
+  readonly hasOtherReaders: boolean;
+}
+
+type Entry = FeedChange & Partial<ScannedEntry>;
+
+/** A whole row. If other views have it too, this one may only copy it. */
+interface WholeRow {
+  readonly row: unknown;
+  readonly isShared: boolean;
+}
+
+/**
+ * Makes a table's rows of the entries of its source: it parses each text, runs the topic's schema, and passes on only the needed fields.
+ * It drops a change that leaves those as they were.
+ *
+ * A source that comes by a feed keeps its rows whole, since a left-out row is listed whole, and a feed cannot give it again.
+ */
+export class TableRows extends Operator {
+  private readonly origin: RowOrigin;
+  private fields: Fields = null;
+
+  constructor(
+    private readonly source: SourceRows,
+    private readonly options: TableRowsOptions,
+  ) {
+    super([source]);
+    this.origin = options.schema?.declared ?? source.planned.view;
+    this.isSource = options.schema === null;
+  }
+
+  override connect(): void {
+    this.givesFormer = this.canGet = this.hasTableRows = this.source.canGet;
+    if (this.hasTableRows) this.fields = this.options.fields;
+  }
+
+  /** Takes a key's new entry. `former` is null if the key had no row. */
+  take(key: string, entry: Entry | null, former: Entry | null): void {
+    const { fields } = this;
+    const { schema, dropped, shared, hasOtherReaders } = this.options;
+    const before = former !== null && this.passesFormer ? this.repeated(key, former, hasOtherReaders) : undefined;
+    schema?.failures.clear(key);
+    const now = entry === null ? undefined : this.rowOf(key, entry, { isNew: true, isKept: hasOtherReaders });
+    schema?.noteFit(key, now === undefined && schema.failures.has(key));
+    if (entry === null) shared?.forget(this.origin, key);
+    if (before && now && fields !== null && areSameIn(fields, before.row, now.row) && dropped.drops()) return;
+    this.emit(key, now && this.own(now), entry?.logTime ?? null, before && timed(this.own(before), former!.logTime));
+  }
+
+  override get(key: string): TimedRow | undefined {
+    const entry = this.source.entryOf(key);
+    const whole = entry && this.repeated(key, entry, true);
+    return whole ? timed(this.own(whole), entry.logTime) : undefined;
+  }
+
+  override wholeRowOf(key: string): unknown {
+    const entry = this.hasTableRows ? this.source.entryOf(key) : null;
+    if (entry === null) return undefined;
+    const { schema } = this.options;
+    const stored = parseRow(entry.value!);
+    return schema === null ? stored : schema.failures.peek(key, { row: stored, time: entry.logTime }, schema.check);
+  }
+
+  private own({ row, isShared }: WholeRow): unknown {
+    return isShared ? narrowCopyOf(row, this.fields) : narrowed(row, this.fields);
+  }
+
+  /** Returns the row of an entry that has been taken before. @throws Drift */
+  private repeated(key: string, entry: Entry, isKept: boolean): WholeRow | undefined {
+    return this.options.schema?.failures.has(key) ? undefined : this.rowOf(key, entry, { isNew: false, isKept });
+  }
+
+  /** Returns undefined if the entry gives no row. With `isKept`, the row is looked for among the host's shared rows, and left there. */
+  private rowOf(
+    key: string,
+    entry: Entry,
+    { isNew, isKept }: Record<'isNew' | 'isKept', boolean>,
+  ): WholeRow | undefined {
+    const { origin } = this;
+    const { schema, owns } = this.options;
+    // A scan meets each row once, so it shares its rows only with the scans that get the same page.
+    const shared = isKept && entry.readers === undefined ? this.options.shared : null;
+    const known = entry.origin === origin ? entry.row : shared?.get(origin, key, entry.value!);
+    const stored = known === undefined ? this.source.parse(key, entry) : null;
+    if (stored === undefined || owns?.(key) === false) return undefined;
+    if (known !== undefined) return { row: known, isShared: true };
+    const wantsShared = shared !== null || (entry.readers ?? 1) > 1;
+    const made =
+      schema === null
+        ? { row: stored, isShared: wantsShared }
+        : checkedRowOf(schema, key, { row: stored, time: entry.logTime }, { isNew, wantsShared });
+    if (made?.isShared !== true) return made;
+    if (shared !== null) shared.set(origin, key, entry.value!, made.row);
+    else {
+      entry.origin = origin;
+      entry.row = made.row;
+    }
+    return made;
+  }
+}
+
+/** Runs the schema. A result that depends on the clock is not shared, since each view must learn that it reads the time. @throws Drift */
+const checkedRowOf = (
+  { check, failures }: SchemaStep,
+  key: string,
+  stored: TimedRow,
+  { isNew, wantsShared }: Record<'isNew' | 'wantsShared', boolean>,
+): WholeRow | undefined => {
+  const work = (json: unknown): WholeRow => {
+    const { timeReads } = failures;
+    const row = check(json, key);
+    return { row, isShared: wantsShared && isCopyable(row, json) && failures.timeReads === timeReads };
+  };
+  return isNew ? failures.attempt(key, stored.row, stored.time, work) : failures.repeat(key, stored, work);
+};
