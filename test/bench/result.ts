@@ -27,6 +27,8 @@ export interface CaseResult {
   readonly peerName: PeerName | null;
   /** The median of ours / peer over the pairs of runs. For latencies a ratio below 1 is better. */
   readonly ratio: number | null;
+  /** The same ratio for each figure of each part that both sides have. */
+  readonly partRatios: Side['parts'];
   readonly runs: readonly { readonly ours: Sample; readonly peer: Sample | null }[];
   readonly details: { readonly ours: Side; readonly peer: Side | null };
 }
@@ -58,6 +60,17 @@ const sideOf = (contender: Contender, samples: readonly Sample[]): Side => {
   };
 };
 
+const partRatiosOf = (peer: Side, runs: readonly Run[]): Side['parts'] => {
+  const ratios: Record<string, Record<string, number>> = {};
+  for (const [part, figures] of Object.entries(runs[0].ours.parts ?? {}))
+    for (const name of Object.keys(figures)) {
+      if (peer.parts[part]?.[name] === undefined) continue;
+      const of = (sample: Sample | null): number => sample?.parts?.[part]?.[name] ?? Number.NaN;
+      ratios[part] = { ...ratios[part], [name]: median(runs.map((run) => of(run.ours) / of(run.peer))) };
+    }
+  return ratios;
+};
+
 /** The result of `runs` pairs of runs. */
 export const resultOf = (
   benchmark: Benchmark,
@@ -84,6 +97,7 @@ export const resultOf = (
     peer: peer?.median ?? null,
     peerName: peer ? sides.peerName : null,
     ratio: peer ? median(runs.map((run) => run.ours.value / run.peer!.value)) : null,
+    partRatios: peer ? partRatiosOf(peer, runs) : {},
     runs,
     details: { ours, peer },
   };
@@ -111,12 +125,36 @@ const lineOf = (side: Side, unit: string): string => {
   return parts.join('  ');
 };
 
+const PART_NAME_WIDTH_MIN = 4;
+
+/** Has a line for each of our parts. If the peer has parts too, each figure gets a line with both sides and their ratio. */
+const partLinesOf = ({ details: { ours, peer }, partRatios, peerName }: CaseResult): string[] => {
+  const parts = Object.entries(ours.parts);
+  const widthOf = (names: readonly string[]): number =>
+    Math.max(PART_NAME_WIDTH_MIN, ...names.map(({ length }) => length));
+  if (Object.keys(partRatios).length === 0) {
+    const width = widthOf(Object.keys(ours.parts));
+    return parts.map(([part, figures]) => `    ${part.padEnd(width)} ${listOf(figures)}`);
+  }
+  const cellOf = (value: number | undefined): string => (value === undefined ? '–' : figure(value));
+  const rows = parts.flatMap(([part, figures]) =>
+    Object.entries(figures).map(([name, value]) => [
+      `${part}, ${name}`,
+      ...[value, peer?.parts[part]?.[name], partRatios[part]?.[name]].map(cellOf),
+    ]),
+  );
+  const width = widthOf(rows.map(([title]) => title));
+  return [['', 'ours', String(peerName), 'ratio'], ...rows].map(
+    ([title, ...cells]) => `    ${title.padEnd(width)}${cells.map((cell) => cell.padStart(10)).join('')}`,
+  );
+};
+
 /** Formats a case as lines of text. */
 export const tableOf = (result: CaseResult): string => {
   const { ours, peer } = result.details;
   const lines = [`${result.name}${result.case ? ` ${result.case}` : ''}`, lineOf(ours, result.unit)];
-  for (const [name, figures] of Object.entries(ours.parts)) lines.push(`    ${name.padEnd(4)} ${listOf(figures)}`);
   if (peer) lines.push(lineOf(peer, result.unit));
+  lines.push(...partLinesOf(result));
   if (result.ratio !== null)
     lines.push(`  ratio ours / peer, median of ${result.runs.length} pairs: ${result.ratio.toFixed(2)}`);
   return lines.join('\n');
