@@ -1,9 +1,11 @@
 import { execFile } from 'node:child_process';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from '@jest/globals';
 import { hasPostgres } from '../support/postgres-server.js';
 import { median, quantile, type Benchmark, type Contender, type Sample } from './bench.js';
+import { application } from './benchmarks/application.js';
 import { benchmarks } from './benchmarks/index.js';
 import { chartOf } from './chart.js';
 import { FIGURES } from './figures.js';
@@ -102,6 +104,19 @@ describe('the benchmark program', () => {
     );
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
     expect((JSON.parse(stdout) as ResultJson).ratio).toBeGreaterThan(0);
+  });
+
+  test("keeps a shop's views equal to the model in Tideline, in db-ivm and by hand", async () => {
+    // The bare peer runs without Tideline, whose starts take most of the time.
+    const bare = await application.peer!({ seconds: 0.2, directory: tmpdir() }, '', 'bare');
+    const [{ code, stdout, stderr }, { value }] = await Promise.all([
+      bench('application', '--seconds', '0.2', '--runs', '1', '--vs', 'db-ivm'),
+      bare!.run(0.2),
+    ]);
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+    expect(stdout).toMatch(/an order's status, µs( +[\d.,]+){3}\n/);
+    expect(stdout).toMatch(/one write and a default read, µs +[\d.,]+ +– +–\n/);
+    expect(value).toBeGreaterThan(0);
   });
 
   // To run all benchmarks briefly: npm run bench -- all --first --seconds 0.2 --runs 1

@@ -47,7 +47,7 @@ export interface BenchmarkSettings {
   /** How long each run measures. Benchmarks of a fixed amount of work do less of it when this is below FULL_SIZE_SECONDS. */
   readonly seconds: number;
   readonly directory: string;
-  /** The rows of `growth`, `queries`, `postgres` or `kafka-follow`, in place of those of their cases. */
+  /** The rows of `growth`, `queries`, `postgres` or `kafka-follow`, in place of those of their cases, or the orders of `application`. */
   readonly rows?: number | undefined;
   /** A built checkout whose servers run instead of this one's. A benchmark that honours it lists the release among its peers. */
   readonly release?: string;

@@ -1,5 +1,6 @@
 import { FULL_SIZE_SECONDS, type PeerName } from './bench.js';
 import { benchmarks } from './benchmarks/index.js';
+import { RELEASE } from './release.js';
 import { tableOf } from './result.js';
 import { runCase, type CaseOptions } from './run-case.js';
 
@@ -19,6 +20,10 @@ const eachOf = (benchmark: string, cases: readonly string[], options: Partial<Ca
   cases.map((which) => [benchmark, which, options]);
 
 export const FIGURES: readonly Figure[] = [
+  ['application', null, { vs: 'db-ivm' }],
+  ['application', null, { vs: 'bare' }],
+  ['application', null, { vs: RELEASE.version }],
+
   ['put-spread', '3 nodes', SPREAD],
   ['put-native', null, compiledPeer('nats')],
   ['put-rest', null, compiledPeer('etcd')],

@@ -1,5 +1,6 @@
 import type { Benchmark } from '../bench.js';
 import { appendBatches } from './append-batches.js';
+import { application } from './application.js';
 import { archiveTurn } from './archive-turn.js';
 import { archive } from './archive.js';
 import { backup } from './backup.js';
@@ -66,6 +67,7 @@ export const benchmarks: readonly Benchmark[] = [
   transfers,
   queries,
   postgres,
+  application,
   tpch,
   derived,
   derivedReads,
