@@ -10,7 +10,7 @@ import { FULL_SIZE_SECONDS, median, quantile } from '../bench.js';
 import type { Benchmark, BenchmarkSettings, Contender, Sample } from '../bench.js';
 import { runInFlight } from '../in-flight.js';
 import { accounts, audit, balances, ownAccounts, tellers } from '../postgres-views.js';
-import { cpuSeconds, residentBytes } from '../processes.js';
+import { cpuSeconds, residentBytes, withChildren } from '../processes.js';
 import { RELEASE, benchFileOf } from '../release.js';
 import { describeTideline, startTideline } from '../tideline-cluster.js';
 
@@ -26,9 +26,13 @@ const SLOT_BYTES_PER_ROW = 16;
 const SLOT = `SELECT pg_current_wal_lsn() - '0/0' AS written, pg_current_wal_lsn() - confirmed_flush_lsn AS unconfirmed,
   pg_current_wal_lsn() - restart_lsn AS retained, wal_status FROM pg_replication_slots WHERE NOT temporary`;
 const GROUP_BY = 'SELECT bid, count(*) AS accounts, sum(abalance) AS balance FROM pgbench_accounts GROUP BY bid';
+const SUM_OF_FIFTY = 'SELECT sum(abalance) FROM pgbench_accounts WHERE aid BETWEEN $1 AND $1 + 49';
 
-const rowsOf = ({ rows, seconds }: BenchmarkSettings, which: string): number =>
-  rows ?? (seconds < FULL_SIZE_SECONDS ? ROWS_PER_BRANCH : which.startsWith('memory') ? 5_000_000 : 1_000_000);
+const rowsOf = ({ rows, seconds }: BenchmarkSettings, which: string): number => {
+  if (rows !== undefined) return rows;
+  if (seconds < FULL_SIZE_SECONDS || which === 'quiet read') return ROWS_PER_BRANCH;
+  return which.startsWith('memory') ? 5_000_000 : 1_000_000;
+};
 
 /** A server with the tables of pgbench, whose commits are synced. */
 const startBank = async (rows: number) => {
@@ -47,6 +51,8 @@ const startBank = async (rows: number) => {
       const [transactions, rate] = [/processed: (\d+)/, /tps = ([\d.]+)/].map((each) => Number(each.exec(printed)![1]));
       return { transactions, rate };
     },
+    /** Returns the CPU seconds of all the server's processes, also of those that have ended. */
+    cpuSeconds: (): number => withChildren(server.process.child.pid!).reduce((all, pid) => all + cpuSeconds(pid), 0),
     stop: async (): Promise<void> => {
       await sql.end();
       await server.stop();
@@ -177,6 +183,35 @@ const copyUnderLoad = async (node: Follower, { sql, pgbench, rows }: Bank): Prom
   return { value: rows / (copyMs / 1000), also: { seconds: copyMs / 1000, ...also } };
 };
 
+/** Measures what a read of the view costs while nothing commits, beside two prepared queries that ask PostgreSQL itself. */
+const quietRead = async ({ client, pid }: Follower, bank: Bank, seconds: number): Promise<Sample> => {
+  const costOf = async (shareOfRun: number, read: (n: number) => Promise<unknown>) => {
+    const postgresBefore = bank.cpuSeconds();
+    const nodeBefore = cpuSeconds(pid);
+    const { operations, p50Ms } = await runInFlight({ inFlight: 1, seconds: seconds * shareOfRun }, read);
+    const nodeUs = ((cpuSeconds(pid) - nodeBefore) * 1e6) / operations!;
+    const postgresUs = ((bank.cpuSeconds() - postgresBefore) * 1e6) / operations!;
+    return { ofQuery: { 'p50 ms': p50Ms!, 'PostgreSQL CPU µs': postgresUs }, nodeUs };
+  };
+  const view = client.view(balances);
+  const [{ key }] = (await view.find({ limit: 1 })).entries;
+  const current = await costOf(0.55, () => view.get(key));
+  const stale = await costOf(0.25, () => view.get(key, { consistency: 'stale' }));
+  const fifty = await costOf(0.1, (n) =>
+    bank.sql.query({ name: 'fifty', text: SUM_OF_FIFTY, values: [1 + ((n * 50) % bank.rows)] }),
+  );
+  const grouped = await costOf(0.1, () => bank.sql.query({ name: 'grouped', text: GROUP_BY }));
+  return {
+    value: current.ofQuery['PostgreSQL CPU µs'],
+    also: { 'p50 ms': current.ofQuery['p50 ms'], 'node CPU µs': current.nodeUs },
+    parts: {
+      'stale read:': { ...stale.ofQuery, 'node CPU µs': stale.nodeUs },
+      'SQL, sum of 50 rows by an index:': fifty.ofQuery,
+      "SQL, the view's query:": { ...grouped.ofQuery, rows: bank.rows },
+    },
+  };
+};
+
 const CASES: Readonly<Record<string, Case>> = {
   copy: { unit: 'rows/CPU s', isFresh: true, run: (node) => node.perCpuSecond(node.copy) },
   'copy under load': { unit: 'rows/s', isFresh: true, run: copyUnderLoad },
@@ -235,6 +270,7 @@ const CASES: Readonly<Record<string, Case>> = {
       return { value: median(followed) - median(own), also };
     },
   },
+  'quiet read': { unit: 'PostgreSQL CPU µs', run: quietRead },
   grouped: { unit: 'ms', run: (node, bank, seconds) => timeGrouped(bank, seconds, node.caughtUp) },
   'memory of a copy': { unit: 'MiB', isFresh: true, run: (node) => node.besideViews(node.copy) },
   'memory of a repair': {
@@ -295,7 +331,7 @@ export const postgres: Benchmark = {
   unit: 'rows/CPU s',
   higherIsBetter: true,
   summary:
-    "a node that follows pgbench's tables with an aggregate: its first copy, its changes, reads after a commit, and its memory",
+    "a node that follows pgbench's tables with an aggregate: its first copy, its changes, reads after a commit and between commits, and its memory",
   cases: Object.keys(CASES),
   onRequest: Object.keys(CASES).filter((name) => name.startsWith('memory') || name === 'copy under load'),
   peers: ['postgres', RELEASE.version],
