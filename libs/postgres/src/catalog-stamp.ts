@@ -15,6 +15,8 @@ const versionsIn = (rows: string): string => `(select sum(hashtext(xmin::text)) 
  *
  * A truncation writes its table's row in `pg_class`. That needs no inspection for most tables, so only some values of their rows count.
  * Partitions are looked for only below the tables that can have some, since the server compares each link with the whole list.
+ *
+ * It must read only what transactions change, and thus not `relpages` or a file's size, because `LogEnd` keeps it until a transaction ends.
  */
 export const STAMP = `row(
   array(select (select oid from pg_class where relname = t.name and relnamespace = (select oid from pg_namespace where nspname = t.schema))

@@ -4,7 +4,7 @@ export { PostgresConnection, labelOf } from './connection.js';
 export { outletProblemsOf } from './outlet-checks.js';
 export { postgresSinkOf } from './outlet-sink.js';
 export { watchedOf } from './catalog-stamp.js';
-export { LogEnd } from './log-end.js';
+export { LogEnd, QUIET_AFTER_REPEATS } from './log-end.js';
 export { checkDatabase, type DatabaseFinding, type DatabaseReport } from './database-check.js';
 export { declareDatabase } from './declarations/database-declaration.js';
 export { postgresSourceOf } from './postgres-source.js';

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from '@jest/globals';
 import { z } from 'zod';
-import { LogEnd, PostgresConnection, tableShapesOf, watchedOf } from '#postgres';
+import { LogEnd, PostgresConnection, QUIET_AFTER_REPEATS, tableShapesOf, watchedOf } from '#postgres';
 import { topic } from '#views';
 import { VirtualTime } from '../../../libs/command-log/src/testing/index.js';
 import { cleanups } from '../../../libs/kernel/src/testing/index.js';
@@ -63,6 +63,17 @@ const SCENES = [
         expect(db.copies > copies).toBe(outcome !== 'follows');
       });
     }
+
+  test('shows a prepared migration that logs no rows to the first read after its commit, although the database was quiet', async () => {
+    await migrate(`drop schema if exists shop cascade; create schema shop; ${PLAIN}`);
+    await expectRows();
+    await migrate(`begin; alter type mood rename value 'calm' to 'still'; prepare transaction 'quiet'`);
+    const before = await db.rows('t');
+    for (let i = 0; i < 2 * QUIET_AFTER_REPEATS; i++) await db.rows('t');
+    await migrate("commit prepared 'quiet'");
+    expect(await db.rows('t')).not.toEqual(before);
+    await expectRows();
+  });
 
   test('has a stamp that is computed only after a transaction has ended, and shows a migration that was open before', async () => {
     await db.sql(`create table public.days (day int primary key) partition by range (day);
