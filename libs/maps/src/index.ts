@@ -57,7 +57,7 @@ export * from './types/data-type.js';
 export { elementAt, elementEnd, elementStart } from './types/elements.js';
 export { WorstCost, costOf, isCostlyCommand, sizedKeysOf, type Cost } from './types/command-costs.js';
 export { mayGrowView, paddedBytesOf } from './types/growth.js';
-export { depthOfText, isSafeMember, parseJson } from './types/json/json-text.js';
+export { depthOfText, isSafeMember, mayBeTooDeep, parseJson } from './types/json/json-text.js';
 export {
   BLOCK_SIZES,
   HASH_ROW,

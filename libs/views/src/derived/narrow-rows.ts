@@ -35,7 +35,10 @@ export const narrowed = (row: unknown, fields: Fields): unknown => {
 export const narrowCopyOf = (row: unknown, fields: Fields): unknown => {
   if (fields === null || !isPlain(row)) return ownCopy(row);
   const narrow: Record<string, unknown> = {};
-  for (let i = 0; i < fields.length; i++) narrow[fields[i]] = ownCopy(row[fields[i]]);
+  for (let i = 0; i < fields.length; i++) {
+    const value = row[fields[i]];
+    narrow[fields[i]] = typeof value === 'object' ? ownCopy(value) : value;
+  }
   return narrow;
 };
 

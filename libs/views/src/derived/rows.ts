@@ -1,6 +1,6 @@
 import { isDate } from 'node:util/types';
 import { JSON_DEPTH_MAX } from '#kernel';
-import { Unstorable, depthOfText } from '#maps';
+import { Unstorable, depthOfText, mayBeTooDeep } from '#maps';
 import { checkStored, type KeptTypes } from '../boundary/json-changes.js';
 import { bytesOfState, textOfState, type JsonLimit } from '../projection/definition.js';
 
@@ -45,12 +45,9 @@ export const unrounded = (parsed: unknown, json: string | Buffer): unknown => {
   return LONG_NUMBER.test(text) ? JSON.parse(text.replace(TEXTS_AND_NUMBERS, withDigitsKept)) : parsed;
 };
 
-/** Whether a JSON text is sure to have no array, and no object within another. */
-export const isFlat = (text: string): boolean => !text.includes('{', 1) && !text.includes('[');
-
 /** @throws TypeError or RangeError. Depth is limited because the depth at which the stack overflows differs from host to host. */
 export const parseRow = (text: string): unknown => {
-  if (text.length > 2 * JSON_DEPTH_MAX && !isFlat(text) && depthOfText(Buffer.from(text)) > JSON_DEPTH_MAX)
+  if (mayBeTooDeep(text) && depthOfText(Buffer.from(text)) > JSON_DEPTH_MAX)
     throw new RangeError(`the row is nested deeper than ${JSON_DEPTH_MAX}`);
   try {
     return unrounded(JSON.parse(text), text);

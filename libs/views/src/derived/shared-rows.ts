@@ -3,10 +3,10 @@ import type { DeclaredTopic } from '../topics/topic.js';
 import { isPlain, isPlainDate } from './narrow-rows.js';
 import { MAP_ENTRY_BYTES, heapBytesOf, textBytes } from './rows.js';
 
-/** The heap that a host gives to shared rows, if its memory is not short. That is about 20,000 rows with 400 bytes of JSON. */
-export const SHARED_BYTES_MAX = 48 * 1024 * 1024;
+/** The heap that a host gives to shared rows, if its memory is not short. That is about 8,000 rows with 400 bytes of JSON. */
+export const SHARED_BYTES_MAX = 16 * 1024 * 1024;
 /** A row is not kept if it would take more than this share of the heap for all. */
-const ROW_SHARE_MAX = 1 / 64;
+const ROW_SHARE_MAX = 1 / 32;
 const PARSED_BYTES = 56 + MAP_ENTRY_BYTES;
 
 /** The topic whose schema has made a row, or the name of a view whose rows are plain JSON. */

@@ -7,6 +7,7 @@ export interface JsonObject {
 }
 
 const UNSAFE = new Set(['__proto__', 'constructor', 'prototype']);
+const OPENING_BRACKETS = ['{', '['];
 
 export const isSafeMember = (name: string): boolean => !UNSAFE.has(name);
 
@@ -19,7 +20,7 @@ export const parseJson = (
   text = bytes.toString(),
 ): { readonly value: Json } | { readonly problem: string } => {
   if (text.includes('\ufffd') && !isUtf8(bytes)) return { problem: 'is not UTF-8' };
-  if (bytes.length > JSON_DEPTH_MAX && depthOfText(bytes) > JSON_DEPTH_MAX)
+  if (mayBeTooDeep(text) && depthOfText(bytes) > JSON_DEPTH_MAX)
     return { problem: `is nested deeper than ${JSON_DEPTH_MAX}` };
   let value: Json;
   try {
@@ -31,6 +32,16 @@ export const parseJson = (
   if (flaws & UNSAFE_MEMBER) return { problem: `has a member named one of ${[...UNSAFE].join(', ')}` };
   if (flaws & INFINITE_NUMBER) return { problem: 'has a number beyond a double' };
   return { value };
+};
+
+/** Whether the text has enough opening brackets to be nested too deeply. The engine finds those far faster than `depthOfText` reads a text. */
+export const mayBeTooDeep = (text: string): boolean => {
+  if (text.length <= JSON_DEPTH_MAX) return false;
+  let brackets = 0;
+  for (const bracket of OPENING_BRACKETS)
+    for (let at = text.indexOf(bracket); at >= 0; at = text.indexOf(bracket, at + 1))
+      if (++brackets > JSON_DEPTH_MAX) return true;
+  return false;
 };
 
 /** How deep JSON text is nested. */
