@@ -46,7 +46,8 @@ export { type DiscardCommand, discardIn, encodeDiscard, nextRemedy } from './pro
 export { REPLAY_TYPE, encodeReplay, type ReplayCommand } from './projection/replay-command.js';
 export type { SortFunction } from './projection/sorted-range.js';
 export { type ViewEvent } from './projection/view-event.js';
-export { Dataflow, OPERATOR_ROWS_MAX, type DataflowLayout, type Publication } from './derived/dataflow.js';
+export { Dataflow, OPERATOR_ROWS_MAX, type Publication } from './derived/dataflow.js';
+export { type DataflowLayout } from './derived/operator-chain.js';
 export * from './derived/aggregate-calls.js';
 export { round } from './derived/round.js';
 export { groupKey } from './derived/grouping.js';

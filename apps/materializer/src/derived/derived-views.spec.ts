@@ -1,3 +1,4 @@
+import { runInThisContext } from 'node:vm';
 import { afterEach, expect, test } from '@jest/globals';
 import { NO_OFFSET, asLogTime, partitionOf, revealed, type Clock } from '#kernel';
 import {
@@ -294,4 +295,61 @@ test('a row whose time to live is changed is counted once until it expires', asy
   expect(await get()).toEqual({ total: 11 });
   await wait(8000);
   expect(await get()).toEqual({ total: 1 });
+});
+
+/** Returns why the host has built its views, from now on. */
+const buildsOf = (host: ViewHost): (string | null)[] => {
+  const reasons: (string | null)[] = [];
+  host.events.subscribe((event) => event.type === 'started' && reasons.push(event.whyBuilt));
+  return reasons;
+};
+
+test('a function that reaches its row in a way that its code does not show gets whole rows from then on', async () => {
+  // In code that is not strict, a function can take the arguments of its caller.
+  const centsOf = runInThisContext(`{
+    function peek() { return peek.caller.arguments[0].cents; }
+    (function (row) { return peek(); })
+  }`) as (row: object) => number;
+  const view = table<object>('numbers').aggregate({ total: sum(centsOf) });
+  const { host, put, get } = open([view.view({ name: 'total', version: 1 })]);
+  await get();
+  const builds = buildsOf(host);
+  for (const cents of [1, 2, 3]) {
+    await put('a', { cents });
+    expect(await get()).toEqual({ total: cents });
+  }
+  expect(builds).toEqual(['a function has used more of a row than its code shows']);
+});
+
+test('a view that has dropped changes is built again once when a function begins to read the clock', async () => {
+  const view = table<{ n: number }>('numbers').aggregate({ total: sum(({ n }) => (n === 0 ? Date.now() : n)) });
+  const { host, put, get, wait } = open([view.view({ name: 'total', version: 1 })]);
+  await get();
+  const builds = buildsOf(host);
+  const totals: number[] = [];
+  for (const [visits, n] of [1, 1, 0, 0].entries()) {
+    await wait(100);
+    await put('a', { n, visits });
+    totals.push(((await get()) as { total: number }).total);
+  }
+  expect(totals[3] - totals[2]).toBeGreaterThanOrEqual(100);
+  expect(builds).toEqual(['a function has begun to read the clock or a random number']);
+});
+
+test('the rows that views share count in the memory budget, keep to their share of it, and leave when the host is idle', async () => {
+  const memoryBytes = 64_000_000;
+  const { host, put, get, wait } = open([totalOf(1), totalOf(1, 2, { name: 'twice' })], { memoryBytes });
+  const { sharedRows } = host.derived.parts;
+  await get();
+  for (let n = 0; n < 100; n++) await put(`k${n}`, 'x'.repeat(5000));
+  await get();
+  const [counted, shared] = [host.memory.bytes, sharedRows.bytes];
+  expect([shared > memoryBytes / 200, shared <= memoryBytes / 64]).toEqual([true, true]);
+  sharedRows.clear();
+  expect(counted - host.memory.bytes).toBe(shared);
+  await put('a', 1);
+  await get('twice');
+  expect(sharedRows.bytes).toBeGreaterThan(0);
+  await wait(2100);
+  expect(sharedRows.bytes).toBe(0);
 });

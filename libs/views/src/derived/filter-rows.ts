@@ -1,7 +1,7 @@
 import { settled } from '../boundary/json-changes.js';
 import type { StepFailures } from './dead-rows.js';
 import type { DroppedChanges } from './dropped-changes.js';
-import { areSameIn, narrowed, type Fields } from './narrow-rows.js';
+import { areSameIn, hasGetterIn, narrowed, type Fields } from './narrow-rows.js';
 import { MapRows, type Operator } from './operator.js';
 
 export interface FilterOptions {
@@ -22,8 +22,10 @@ export class FilterRows extends MapRows {
     private readonly options: FilterOptions,
   ) {
     const { keeps, fields, failures } = options;
-    const keptRowOf = (row: unknown, key: string): unknown =>
-      settled(keeps(row, key), 'filter') ? narrowed(row, input.hasTableRows ? fields : null) : undefined;
+    const keptRowOf = (row: unknown, key: string): unknown => {
+      if (!settled(keeps(row, key), 'filter')) return undefined;
+      return input.hasTableRows && fields !== null && !hasGetterIn(fields, row) ? narrowed(row, fields) : row;
+    };
     super(input, keptRowOf, failures);
   }
 
@@ -38,6 +40,6 @@ export class FilterRows extends MapRows {
 
   protected override drops(before: unknown, next: unknown): boolean {
     const { fields, dropped } = this.options;
-    return this.hasTableRows && fields !== null && areSameIn(fields, before, next) && dropped.drops();
+    return this.hasTableRows && fields !== null && areSameIn(null, before, next) && dropped.drops();
   }
 }

@@ -23,6 +23,10 @@ export const isPlain = (value: unknown): value is Record<string, unknown> =>
 export const isPlainDate = (value: unknown): value is Date =>
   typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === DATE_PROTOTYPE;
 
+/** Whether one of the fields is computed when it is read. Such a row stays whole, so that the getter runs only where a function calls it. */
+export const hasGetterIn = (fields: readonly string[], row: unknown): boolean =>
+  isPlain(row) && fields.some((name) => Object.getOwnPropertyDescriptor(row, name)?.get !== undefined);
+
 /** Returns a row with only these fields. Its values are those of the given row. */
 export const narrowed = (row: unknown, fields: Fields): unknown => {
   if (fields === null || !isPlain(row)) return row;

@@ -9,6 +9,8 @@ import { InPlacePartition } from './in-place-partition.js';
 import type { Work } from './operator.js';
 import { isSelected } from './partials.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
+import { fieldsReadBy } from './read-fields.js';
+import { SharedRows } from './shared-rows.js';
 import type { FedPartition } from './source-partition.js';
 import { events, table } from './sources.js';
 import { groupKey } from './grouping.js';
@@ -233,6 +235,8 @@ const combined = (plain: Chain['plain']) => (sources: Sources) => plain({ ...sou
 
 /** A limit that a few rows exceed. One row may still have any number of partners. */
 const SMALL_LIMIT = { pairsMax: 3, fewRowsMax: 1 };
+/** A node's views pass on narrow rows, drop changes and share what they parse. */
+const optionsOfNode = () => ({ ...SMALL_LIMIT, fieldsReadBy, shared: new SharedRows() });
 let halts = 0;
 
 /** Returns the rows that a view must have. If it must halt, it returns the counts of each value that it may name. */
@@ -390,15 +394,20 @@ const play = (seed: number, isLimited = false): number => {
     viewDefinitionOf(chain.rows.view({ name: 'v', version: 1, partitioned, pairsMax })),
   ]);
   const [plan] = planned.derived.get('v')!;
-  const hostsOf = (inPlace: () => boolean, isImpure = false): Dataflow[] =>
+  const hostsOf = (inPlace: () => boolean, options: typeof SMALL_LIMIT, isImpure = false): Dataflow[] =>
     (partitioned ? [[0, 2], [1]] : [[0]]).map((owned) => {
       const sources = plan.sources.map(
         () => ({ partitions: PARTITIONS, isScattered: false, inPlace: inPlace() ? 'all' : 'none' }) as const,
       );
-      return new Dataflow(plan, { partitions: partitioned ? PARTITIONS : 1, owned, sources, isImpure }, SMALL_LIMIT);
+      return new Dataflow(plan, { partitions: partitioned ? PARTITIONS : 1, owned, sources, isImpure }, options);
     });
-  /** Each has the whole view. They keep all rows, keep none, and read some sources in place. Some begin when the sources have rows. */
-  const clusters = [hostsOf(() => false, true), hostsOf(() => true), hostsOf(() => below(2) === 0)].map((hosts, i) => ({
+  /** Each has the whole view. They keep all rows, keep none, or read some sources in place, and the last two work as a node's do. Some begin when the sources have rows. */
+  const clusters = [
+    hostsOf(() => false, SMALL_LIMIT, true),
+    hostsOf(() => true, SMALL_LIMIT),
+    hostsOf(() => true, optionsOfNode()),
+    hostsOf(() => below(2) === 0, optionsOfNode()),
+  ].map((hosts, i) => ({
     hosts,
     firstRound: i === 0 ? 1 : 1 + below(8),
     work: null as Work | null,
@@ -557,7 +566,7 @@ const playRestarts = (seed: number, isLimited = false): number => {
   const partitions = plan.isPartitioned ? PARTITIONS : 1;
   const newHosts = () =>
     (plan.isPartitioned ? [[0, 2], [1]] : [[0]]).map(
-      (owned) => new Dataflow(plan, { partitions, owned, sources }, SMALL_LIMIT),
+      (owned) => new Dataflow(plan, { partitions, owned, sources }, seed % 3 === 0 ? SMALL_LIMIT : optionsOfNode()),
     );
   const inputsOf = (host: Dataflow) => host.inputs as InPlacePartition[];
   const log: { view: string; key: string; value: string | null; ttlMs: number | null; now: number }[] = [];

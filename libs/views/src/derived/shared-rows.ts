@@ -20,6 +20,8 @@ interface Parsed {
   earlier: Parsed | undefined;
 }
 
+const bytesOf = ({ bytes, earlier }: Parsed): number => bytes + (earlier?.bytes ?? 0);
+
 class Generation {
   readonly origins = new Map<RowOrigin, Map<string, Parsed>>();
   bytes = 0;
@@ -30,7 +32,7 @@ class Generation {
     const parsed = rows?.get(key);
     if (parsed === undefined) return undefined;
     rows!.delete(key);
-    this.bytes -= parsed.bytes + (parsed.earlier?.bytes ?? 0);
+    this.bytes -= bytesOf(parsed);
     return parsed;
   }
 
@@ -39,7 +41,7 @@ class Generation {
     const { origins } = this;
     if (!origins.has(origin)) origins.set(origin, new Map());
     origins.get(origin)!.set(key, parsed);
-    this.bytes += parsed.bytes + (parsed.earlier?.bytes ?? 0);
+    this.bytes += bytesOf(parsed);
   }
 }
 
@@ -101,7 +103,7 @@ export class SharedRows {
   }
 
   private keep(origin: RowOrigin, key: string, parsed: Parsed): void {
-    if (this.young.bytes > this.bytesMax / 2) this.age();
+    if (this.young.bytes + bytesOf(parsed) > this.bytesMax / 2) this.age();
     this.young.add(origin, key, parsed);
   }
 }

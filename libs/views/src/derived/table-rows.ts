@@ -2,7 +2,7 @@ import type { FeedChange } from '#wire';
 import type { DeclaredTopic } from '../topics/topic.js';
 import type { StepFailures } from './dead-rows.js';
 import type { DroppedChanges } from './dropped-changes.js';
-import { areSameIn, narrowCopyOf, narrowed, type Fields } from './narrow-rows.js';
+import { areSameIn, hasGetterIn, narrowCopyOf, narrowed, type Fields } from './narrow-rows.js';
 import { Operator, timed, type TimedRow } from './operator.js';
 import { parseRow } from './rows.js';
 import { isCopyable, type RowOrigin, type SharedRows } from './shared-rows.js';
@@ -65,14 +65,15 @@ export class TableRows extends Operator {
 
   /** Takes a key's new entry. `former` is null if the key had no row. */
   take(key: string, entry: Entry | null, former: Entry | null): void {
-    const { fields } = this;
     const { schema, dropped, shared, hasOtherReaders } = this.options;
-    const before = former !== null && this.passesFormer ? this.repeated(key, former, hasOtherReaders) : undefined;
+    // An entry that is written again unchanged meets the schema again, which shows whether that is pure.
+    const isKept = hasOtherReaders && !dropped.isRewriting;
+    const before = former !== null && this.passesFormer ? this.repeated(key, former, isKept) : undefined;
     schema?.failures.clear(key);
-    const now = entry === null ? undefined : this.rowOf(key, entry, { isNew: true, isKept: hasOtherReaders });
+    const now = entry === null ? undefined : this.rowOf(key, entry, { isNew: true, isKept });
     schema?.noteFit(key, now === undefined && schema.failures.has(key));
     if (entry === null) shared?.forget(this.origin, key);
-    if (before && now && fields !== null && areSameIn(fields, before.row, now.row) && dropped.drops()) return;
+    if (before && now && this.areSame(before, now) && dropped.drops()) return;
     this.emit(key, now && this.own(now), entry?.logTime ?? null, before && timed(this.own(before), former!.logTime));
   }
 
@@ -90,8 +91,19 @@ export class TableRows extends Operator {
     return schema === null ? stored : schema.failures.peek(key, { row: stored, time: entry.logTime }, schema.check);
   }
 
-  private own({ row, isShared }: WholeRow): unknown {
-    return isShared ? narrowCopyOf(row, this.fields) : narrowed(row, this.fields);
+  /** Returns the fields that are passed on of this row. */
+  private fieldsOf({ row, isShared }: WholeRow): Fields {
+    const { fields } = this;
+    return fields === null || isShared || this.isSource || !hasGetterIn(fields, row) ? fields : null;
+  }
+
+  private areSame(before: WholeRow, now: WholeRow): boolean {
+    const fields = this.fieldsOf(before);
+    return fields !== null && this.fieldsOf(now) !== null && areSameIn(fields, before.row, now.row);
+  }
+
+  private own(whole: WholeRow): unknown {
+    return (whole.isShared ? narrowCopyOf : narrowed)(whole.row, this.fieldsOf(whole));
   }
 
   /** Returns the row of an entry that has been taken before. @throws Drift */
