@@ -201,7 +201,7 @@ describe('an impure function is found', () => {
 });
 
 describe('a function that uses more of a row than was expected', () => {
-  const expectingName = { fieldsReadBy: () => ['name'] };
+  const expectingName = { fieldsReadBy: () => ({ fields: ['name'] }) };
   const swallowed = (shop: Shop): unknown => {
     try {
       return shop.visits;
@@ -228,7 +228,7 @@ describe('a function that uses more of a row than was expected', () => {
 
   test('is noticed in a join whose rows have the field for another step', () => {
     const lying = (call: (...given: never[]) => unknown, position: number) =>
-      call.name === 'visitsOf' ? [] : fieldsReadBy(call, position);
+      call.name === 'visitsOf' ? { fields: [] } : fieldsReadBy(call, position);
     const visitsOf = (_: unknown, shop: Shop): number => shop.visits;
     const { view, putShop } = open(products.join(shops, shopOf, visitsOf).union(shops), { fieldsReadBy: lying });
     putShop({ visits: 7 });

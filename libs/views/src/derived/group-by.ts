@@ -70,6 +70,7 @@ export interface GroupByOptions {
  */
 export class GroupBy extends Operator implements Sink {
   wantsFormer = false;
+  readonly takesWideRows = true;
   private readonly groups = new LargeMap<Group>();
   private changed: Group[] = [];
   private readonly expiries = new Expiries();

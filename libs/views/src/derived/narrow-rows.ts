@@ -4,8 +4,14 @@ import { ownCopy } from '../boundary/copies.js';
 /** The names of some fields. Null stands for the whole row. */
 export type Fields = readonly string[] | null;
 
-/** Returns the fields that a user's function can read of its argument at this position. */
-export type FieldReader = (call: (...given: never[]) => unknown, position: number) => Fields;
+/** What a user's function can read of one of its arguments. */
+export interface Reads {
+  readonly fields: Fields;
+  /** Set if an arrow function destructures the parameter. It then never has the row itself, and every call reads the same fields. */
+  readonly isFixed?: boolean;
+}
+
+export type FieldReader = (call: (...given: never[]) => unknown, position: number) => Reads;
 
 /** Values that are nested more deeply count as different. That also ends the comparison of values that contain themselves. */
 const COMPARED_DEPTH_MAX = 16;

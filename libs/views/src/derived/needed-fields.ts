@@ -1,6 +1,7 @@
 import { Rebuild } from './dead-rows.js';
-import { isPlain, unionOf, type FieldReader, type Fields } from './narrow-rows.js';
+import { unionOf, type FieldReader, type Fields } from './narrow-rows.js';
 import type { DerivedPlan } from './plan.js';
+import { RowGuard } from './row-guard.js';
 import {
   functionsOf,
   hasPairs,
@@ -12,24 +13,9 @@ import {
 } from './steps.js';
 
 type UserFunction = (...given: never[]) => unknown;
-type Handler = ProxyHandler<Record<string | symbol, unknown>>;
 
 /** The steps whose rows are rows of their first input, or for a union of either. */
 const PASSING_ROWS = ['filter', 'during', 'union', 'whereExists', 'whereNotExists'];
-
-/** Every way of using an object, but for reading one member. */
-const OTHER_USES = [
-  'defineProperty',
-  'deleteProperty',
-  'getOwnPropertyDescriptor',
-  'getPrototypeOf',
-  'has',
-  'isExtensible',
-  'ownKeys',
-  'preventExtensions',
-  'set',
-  'setPrototypeOf',
-] as const;
 
 /**
  * The fields that a view needs of each step's rows. They are carried backwards through the chain, from what its functions read:
@@ -38,7 +24,7 @@ const OTHER_USES = [
  *                status, day                              day
  *
  * The view leaves the other fields out of its rows, and drops a change that touches only those. A mistake about a function would then give
- * wrong rows in silence. So the function gets its row behind a *guard*, a proxy that notices every use beyond the expected fields.
+ * wrong rows in silence. So the function gets its row behind a guard (row-guard.ts).
  */
 export class NeededFields {
   /** Set once a function has gone beyond its fields. It stays set, since the function may have caught the error. */
@@ -103,7 +89,7 @@ export class NeededFields {
   }
 
   private fieldsOf(call: UserFunction | undefined, position = 0): Fields {
-    return call === undefined ? [] : (this.fieldsReadBy?.(call, position) ?? null);
+    return call === undefined ? [] : (this.fieldsReadBy?.(call, position).fields ?? null);
   }
 
   private inputsOf(step: ChainStep): ChainStep[] {
@@ -146,25 +132,21 @@ export class NeededFields {
 
   /** `areGuarded` tells for the first argument, and for a join's second, whether it gets a guard. */
   private withGuards<Call extends UserFunction>(call: Call, areGuarded: readonly boolean[]): Call {
-    const [first, second] = areGuarded.map((isGuarded, at) => (isGuarded ? this.handlerOf(call, at) : undefined));
-    const behind = (handler: Handler | undefined, row: unknown): unknown =>
-      handler !== undefined && isPlain(row) ? new Proxy(row, handler) : row;
+    const [first, second] = areGuarded.map((isGuarded, at) => (isGuarded ? this.guardOf(call, at) : undefined));
     const unguarded = call as UserFunction as (...given: unknown[]) => unknown;
-    const guarded = (row: unknown, other: unknown, ...keys: unknown[]): unknown =>
-      unguarded(behind(first, row), behind(second, other), ...keys);
+    const guarded =
+      areGuarded.length === 1
+        ? (row: unknown, key: unknown): unknown => unguarded(first!.around(row), key)
+        : (row: unknown, other: unknown, ...keys: unknown[]): unknown =>
+            unguarded(first ? first.around(row) : row, second ? second.around(other) : other, ...keys);
     return guarded as UserFunction as Call;
   }
 
-  private handlerOf(call: UserFunction, position: number): Handler {
-    const fields = new Set<string | symbol>(this.fieldsOf(call, position));
-    const miss = (): never => {
+  private guardOf(call: UserFunction, position: number): RowGuard {
+    return new RowGuard(this.fieldsReadBy!(call, position), () => {
       this.miss ??= new Rebuild('a function has used more of a row than its code shows');
       throw this.miss;
-    };
-    return {
-      ...Object.fromEntries(OTHER_USES.map((use) => [use, miss])),
-      get: (row, name) => (fields.has(name) ? row[name] : miss()),
-    };
+    });
   }
 }
 
@@ -178,7 +160,8 @@ const guardedGrouping = (
 ): Pick<AggregateStep, 'fields' | 'window' | 'aggregates'> => {
   const guardedCall = ({ of, order, ...call }: AggregateCall): AggregateCall => ({
     ...call,
-    of: guard(of),
+    // The function of `count()` is our own, and takes no row.
+    of: call.kind === 'count' ? of : guard(of),
     ...(order && { order: order.map((field) => ({ ...field, by: guard(field.by) })) }),
   });
   return {

@@ -25,6 +25,8 @@ export interface TimedRow {
 export interface Sink {
   /** Whether `put` needs `former`. It is set only if the input gives former rows. */
   readonly wantsFormer?: boolean;
+  /** Set if the sink only gives each row to the user's functions, so that it gains nothing from a narrow one. */
+  readonly takesWideRows?: boolean;
   /** `former` is the row that the key has had until now, if it had one. */
   put(key: string, row: unknown, time: RowTime, former?: TimedRow): void;
 }

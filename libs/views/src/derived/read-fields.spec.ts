@@ -2,7 +2,7 @@ import { runInThisContext } from 'node:vm';
 import { expect, test } from '@jest/globals';
 import { fieldsReadBy } from './read-fields.js';
 
-const fieldsOf = (text: string, position = 0) => fieldsReadBy(runInThisContext(`(${text})`), position);
+const fieldsOf = (text: string, position = 0) => fieldsReadBy(runInThisContext(`(${text})`), position).fields;
 
 test.each<[string, string[], number?]>([
   ['() => 0', []],
@@ -86,4 +86,9 @@ test.each([
   'Object.assign((row) => row, { toString: () => "(row) => row.a" })',
 ])('%s gets the whole row', (text) => {
   expect(fieldsOf(text)).toBeNull();
+});
+
+test('only an arrow function that destructures its parameter reads the same fields in every call', () => {
+  const texts = ['({ a }) => a', '(row) => row.a', 'function ({ a }) { return a; }'];
+  expect(texts.map((text) => fieldsReadBy(runInThisContext(`(${text})`), 0).isFixed)).toEqual([true, false, false]);
 });

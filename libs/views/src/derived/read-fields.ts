@@ -138,9 +138,10 @@ const fieldsOfParameter = (parsed: FunctionNode, position: number): Fields => {
 export const fieldsReadBy: FieldReader = (call, position) => {
   try {
     const parsed = parsedFunctionOf(Function.prototype.toString.call(call));
-    return parsed && fieldsOfParameter(parsed, position);
+    const isFixed = parsed?.type === 'ArrowFunctionExpression' && parsed.params[position]?.type === 'ObjectPattern';
+    return { fields: parsed && fieldsOfParameter(parsed, position), isFixed };
   } catch {
     // The function is nested too deeply for the stack.
-    return null;
+    return { fields: null };
   }
 };

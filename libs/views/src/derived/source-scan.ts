@@ -14,8 +14,8 @@ const ALWAYS = asLogTime(0);
 
 /** An entry of a page. All scans that get the page have the same object, so that its text is parsed once. */
 export interface ScannedEntry extends FeedChange {
-  /** The number of scans that get the page. */
-  readonly readers: number;
+  /** The number of scans that get the page; 0 for an entry that is in none. */
+  readers: number;
   /** The row that the first of them has made. The others copy it, if theirs would have the same origin. */
   row: unknown;
   origin: RowOrigin | null;
@@ -25,7 +25,7 @@ export interface ScannedEntry extends FeedChange {
 export type ScanPage = readonly (ScannedEntry | string)[];
 
 /** Returns the entry as a row's text, with a collection as JSON. One in blocks is too large for a row. */
-export const changeOfStored = (view: MapView, stored: StoredEntry, key: string): FeedChange => {
+export const changeOfStored = (view: MapView, stored: StoredEntry, key: string): ScannedEntry => {
   const contentType = view.contentTypeOf(stored);
   const isCollection = contentType?.startsWith(COLLECTION_TYPE_PREFIX) === true;
   const textOf = (): string => consumedValueOf({ value: stored.value, contentType }).value.toString();
@@ -34,6 +34,9 @@ export const changeOfStored = (view: MapView, stored: StoredEntry, key: string):
     value: stored.isInBlocks ? '' : isCollection ? textOf() : stored.valueText,
     expiresAt: stored.expiresAt === Infinity ? null : asLogTime(stored.expiresAt),
     logTime: asLogTime(stored.logTime),
+    readers: 0,
+    row: undefined,
+    origin: null,
   };
 };
 
@@ -120,8 +123,9 @@ export class SourceScan {
       const key = stored.chunk.toString('latin1', stored.keyStart, stored.keyEnd);
       if (stored.valueLength > bytesLeft) return key;
       bytesLeft -= stored.valueLength;
-      const { value, expiresAt, logTime } = changeOfStored(view, stored, key);
-      return { key, value, expiresAt, logTime, readers: scans.length, row: undefined, origin: null };
+      const entry = changeOfStored(view, stored, key);
+      entry.readers = scans.length;
+      return entry;
     });
     for (const scan of scans) scan.receive(items, (next ?? POSITIONS) - from);
   }

@@ -33,6 +33,9 @@ export interface TableRowsOptions {
 
 type Entry = FeedChange & Partial<ScannedEntry>;
 
+/** Whether the schema meets a key's new row, or one that it has met before; see `StepFailures`. */
+type SchemaCall = 'attempt' | 'repeat';
+
 /** A whole row. If other views have it too, this one may only copy it. */
 interface WholeRow {
   readonly row: unknown;
@@ -48,6 +51,8 @@ interface WholeRow {
 export class TableRows extends Operator {
   private readonly origin: RowOrigin;
   private fields: Fields = null;
+  /** Whether a row that is this view's own is passed on as it is. */
+  private passesWideRows = false;
 
   constructor(
     private readonly source: SourceRows,
@@ -61,6 +66,7 @@ export class TableRows extends Operator {
   override connect(): void {
     this.givesFormer = this.canGet = this.hasTableRows = this.source.canGet;
     if (this.hasTableRows) this.fields = this.options.fields;
+    this.passesWideRows = this.sinks.length === 1 && this.sinks[0].takesWideRows === true;
   }
 
   /** Takes a key's new entry. `former` is null if the key had no row. */
@@ -70,7 +76,7 @@ export class TableRows extends Operator {
     const isKept = hasOtherReaders && !dropped.isRewriting;
     const before = former !== null && this.passesFormer ? this.repeated(key, former, isKept) : undefined;
     schema?.failures.clear(key);
-    const now = entry === null ? undefined : this.rowOf(key, entry, { isNew: true, isKept });
+    const now = entry === null ? undefined : this.rowOf(key, entry, 'attempt', isKept);
     schema?.noteFit(key, now === undefined && schema.failures.has(key));
     if (entry === null) shared?.forget(this.origin, key);
     if (before && now && this.areSame(before, now) && dropped.drops()) return;
@@ -103,33 +109,31 @@ export class TableRows extends Operator {
   }
 
   private own(whole: WholeRow): unknown {
-    return (whole.isShared ? narrowCopyOf : narrowed)(whole.row, this.fieldsOf(whole));
+    if (whole.isShared) return narrowCopyOf(whole.row, this.fields);
+    return this.passesWideRows ? whole.row : narrowed(whole.row, this.fieldsOf(whole));
   }
 
   /** Returns the row of an entry that has been taken before. @throws Drift */
   private repeated(key: string, entry: Entry, isKept: boolean): WholeRow | undefined {
-    return this.options.schema?.failures.has(key) ? undefined : this.rowOf(key, entry, { isNew: false, isKept });
+    return this.options.schema?.failures.has(key) ? undefined : this.rowOf(key, entry, 'repeat', isKept);
   }
 
   /** Returns undefined if the entry gives no row. With `isKept`, the row is looked for among the host's shared rows, and left there. */
-  private rowOf(
-    key: string,
-    entry: Entry,
-    { isNew, isKept }: Record<'isNew' | 'isKept', boolean>,
-  ): WholeRow | undefined {
+  private rowOf(key: string, entry: Entry, call: SchemaCall, isKept: boolean): WholeRow | undefined {
     const { origin } = this;
     const { schema, owns } = this.options;
     // A scan meets each row once, so it shares its rows only with the scans that get the same page.
-    const shared = isKept && entry.readers === undefined ? this.options.shared : null;
+    const { readers = 0 } = entry;
+    const shared = isKept && readers === 0 ? this.options.shared : null;
     const known = entry.origin === origin ? entry.row : shared?.get(origin, key, entry.value!);
     const stored = known === undefined ? this.source.parse(key, entry) : null;
     if (stored === undefined || owns?.(key) === false) return undefined;
     if (known !== undefined) return { row: known, isShared: true };
-    const wantsShared = shared !== null || (entry.readers ?? 1) > 1;
+    const wantsShared = shared !== null || readers > 1;
     const made =
       schema === null
         ? { row: stored, isShared: wantsShared }
-        : checkedRowOf(schema, key, { row: stored, time: entry.logTime }, { isNew, wantsShared });
+        : checkedRowOf(schema, key, { row: stored, time: entry.logTime }, { call, wantsShared });
     if (made?.isShared !== true) return made;
     if (shared !== null) shared.set(origin, key, entry.value!, made.row);
     else {
@@ -145,12 +149,12 @@ const checkedRowOf = (
   { check, failures }: SchemaStep,
   key: string,
   stored: TimedRow,
-  { isNew, wantsShared }: Record<'isNew' | 'wantsShared', boolean>,
+  { call, wantsShared }: { readonly call: SchemaCall; readonly wantsShared: boolean },
 ): WholeRow | undefined => {
   const work = (json: unknown): WholeRow => {
     const { timeReads } = failures;
     const row = check(json, key);
     return { row, isShared: wantsShared && isCopyable(row, json) && failures.timeReads === timeReads };
   };
-  return isNew ? failures.attempt(key, stored.row, stored.time, work) : failures.repeat(key, stored, work);
+  return call === 'attempt' ? failures.attempt(key, stored.row, stored.time, work) : failures.repeat(key, stored, work);
 };

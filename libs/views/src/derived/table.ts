@@ -190,8 +190,8 @@ export class Table<Row> extends Rows<Row, string> {
 
   /**
    * Combines each row with the row of `other` whose key `on` returns. A row without one gives none. To join events with a table, aggregate
-   * them by the foreign key first, or use a stream's `lookup`. Each write to a row of `other` combines all its partners again, whichever
-   * field has changed. So keep a busy field, such as a counter, in a topic of its own.
+   * them by the foreign key first, or use a stream's `lookup`. A change of a row of `other` combines all its partners again if `combine`
+   * reads a changed field. A function that spreads the row, returns it or passes it on counts as reading all fields.
    */
   join<Other, Next>(
     other: Table<Other>,
