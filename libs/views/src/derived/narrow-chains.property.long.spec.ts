@@ -16,7 +16,7 @@ import { table } from './sources.js';
 import type { Table } from './table.js';
 
 const FIRST_SEED = Number(process.env['SIM_SEED'] ?? 1);
-const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0) || 40;
+const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0) || 60;
 const ROUNDS = 30;
 const KEYS = 6;
 const FIELDS = ['a', 'b', 'c', 'd', 'list', 'at'];
