@@ -253,6 +253,17 @@ test.each<[string, Table<unknown>]>([
       ({ name }) => JSON.parse(name),
     ),
   ],
+  [
+    'joinMany behind a map',
+    shops
+      .map((shop) => ({ ...shop }))
+      .joinMany(
+        products,
+        (_, key) => key,
+        shopOf,
+        ({ name }) => JSON.parse(name),
+      ),
+  ],
 ])('a row that fails in %s is listed with all its present fields', (_, chain) => {
   const { view, putShop } = open(chain);
   putShop({ visits: 9 });

@@ -182,15 +182,16 @@ export class OperatorChain {
         return this.table(step, null, scope);
       case 'filter': {
         const rows = this.build(step.input, scope);
-        const keeps = unaliased(needed.guarded(step).apply);
+        const guarded = needed.guarded(step);
+        const keeps = unaliased((row, key) => guarded.apply(row, key));
         const failures = this.failuresOf(step.kind, scope, rows);
         return this.below(rows, new FilterRows(rows, { keeps, fields: needed.of(step), failures, dropped }));
       }
       case 'map': {
         const input = this.plan.resolved(step.input);
         if (input.kind === 'table' && isSchemaStep(step)) return this.table(input, step, scope);
-        const { apply } = needed.guarded(step);
-        return mapped(input, (row, key) => returned(apply(row, key), 'map'));
+        const guarded = needed.guarded(step);
+        return mapped(input, (row, key) => returned(guarded.apply(row, key), 'map'));
       }
       case 'view':
         return mapped(step.input, storedRowOf(resultDefinitionOf(step)));
@@ -312,10 +313,9 @@ export class OperatorChain {
 
   private ownedRows(rows: Operator, scope: Scope): Operator {
     if (!scope.isOwnedOnly) return rows;
-    return this.below(
-      rows,
-      new MapRows(rows, (row, key) => (this.owns(key) ? row : undefined), this.failuresOf('', scope)),
-    );
+    const keeps: KeyedFunction = (_row, key) => this.owns(key);
+    const failures = this.failuresOf('', scope);
+    return this.below(rows, new FilterRows(rows, { keeps, fields: null, failures, dropped: this.dropped }));
   }
 
   private groupBy(step: AggregateStep, scope: Scope): Operator {

@@ -12,7 +12,7 @@
  * This file is an entry point of its own (`#views/read-fields`), so that the parser stays out of the client's bundles.
  */
 import { parseExpressionAt, type AnyNode, type Function as FunctionNode, type ObjectPattern } from 'acorn';
-import { unionOf, type FieldReader, type Fields } from './narrow-rows.js';
+import { unionOf, type FieldReader, type Fields, type Reads } from './narrow-rows.js';
 
 /** Through these, code can reach an argument without naming its parameter. */
 const OPAQUE_NAMES = ['arguments', 'eval'];
@@ -134,8 +134,7 @@ const fieldsOfParameter = (parsed: FunctionNode, position: number): Fields => {
   return unionOf(...uses.map(fieldsOfUse));
 };
 
-/** Returns the fields that the function can read of its argument at this position. */
-export const fieldsReadBy: FieldReader = (call, position) => {
+const readsOf = (call: Parameters<FieldReader>[0], position: number): Reads => {
   try {
     const parsed = parsedFunctionOf(Function.prototype.toString.call(call));
     const isFixed = parsed?.type === 'ArrowFunctionExpression' && parsed.params[position]?.type === 'ObjectPattern';
@@ -144,4 +143,13 @@ export const fieldsReadBy: FieldReader = (call, position) => {
     // The function is nested too deeply for the stack.
     return { fields: null };
   }
+};
+
+/** The results for each function, by the position of the argument. Several views, and each build of one, ask for the same. */
+const known = new WeakMap<object, Reads[]>();
+
+/** Returns what the function can read of its argument at this position. */
+export const fieldsReadBy: FieldReader = (call, position) => {
+  if (!known.has(call)) known.set(call, []);
+  return (known.get(call)![position] ??= readsOf(call, position));
 };

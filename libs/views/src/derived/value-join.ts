@@ -186,8 +186,10 @@ export class ValueJoin extends Operator {
 
   /** Returns whether the change of a row that has kept its value is dropped, because `combine` cannot see it. */
   private drops(side: IndexedSide, last: JoinedRow, now: JoinedRow): boolean {
-    const { fields, dropped } = this.options;
+    const { fields, dropped, failures } = this.options;
     const isLeft = side === this.lefts;
+    // A pair that fails is listed with its left row, which must stay current unless a table can give it again.
+    if (isLeft && failures.combine.ids.size > 0 && !side.input.hasTableRows) return false;
     if (!this.hasPairs || !areSameIn(isLeft ? fields.left : fields.right, last.row, now.row)) return false;
     return dropped.drops(dropped.isRewriting ? (isLeft ? this.rights : this.lefts).countOf(now.foreignKey!) : 0);
   }
