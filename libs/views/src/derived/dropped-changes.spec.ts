@@ -283,3 +283,10 @@ test("a getter of a schema's result runs only where a function reads it, and wit
   putShop({ name: 'b' });
   expect(view.rows()).toEqual({ s: 11 });
 });
+
+test('a field that is not enumerable reaches a join as it does with whole rows', () => {
+  const value = z.object({ name: z.string() }).transform((shop) => Object.defineProperty(shop, 'hidden', { value: 1 }));
+  const joined = products.join(table(topic('shops', { value })), shopOf, (_, shop: any) => ({ hidden: shop.hidden }));
+  const { tables, view } = open(joined);
+  expect(view.rows()).toEqual(tables.open([joined])[0].rows());
+});

@@ -1,7 +1,7 @@
 import { settled } from '../boundary/json-changes.js';
 import type { StepFailures } from './dead-rows.js';
 import type { DroppedChanges } from './dropped-changes.js';
-import { areSameIn, hasGetterIn, narrowed, type Fields } from './narrow-rows.js';
+import { areSameIn, canNarrow, narrowed, type Fields } from './narrow-rows.js';
 import { MapRows, type Operator } from './operator.js';
 
 export interface FilterOptions {
@@ -24,7 +24,7 @@ export class FilterRows extends MapRows {
     const { keeps, fields, failures } = options;
     const keptRowOf = (row: unknown, key: string): unknown => {
       if (!settled(keeps(row, key), 'filter')) return undefined;
-      return input.hasTableRows && fields !== null && !hasGetterIn(fields, row) ? narrowed(row, fields) : row;
+      return input.hasTableRows && fields !== null && canNarrow(row, fields) ? narrowed(row, fields) : row;
     };
     super(input, keptRowOf, failures);
   }

@@ -29,9 +29,13 @@ export const isPlain = (value: unknown): value is Record<string, unknown> =>
 export const isPlainDate = (value: unknown): value is Date =>
   typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === DATE_PROTOTYPE;
 
-/** Whether one of the fields is computed when it is read. Such a row stays whole, so that the getter runs only where a function calls it. */
-export const hasGetterIn = (fields: readonly string[], row: unknown): boolean =>
-  isPlain(row) && fields.some((name) => Object.getOwnPropertyDescriptor(row, name)?.get !== undefined);
+/** Whether a narrow row would act as this one does. It would run a getter too early, and would show a field that is not enumerable to copies. */
+export const canNarrow = (row: unknown, fields: readonly string[]): boolean =>
+  isPlain(row) &&
+  fields.every((name) => {
+    const field = Object.getOwnPropertyDescriptor(row, name);
+    return field === undefined || (field.get === undefined && field.enumerable === true);
+  });
 
 /** Returns a row with only these fields. Its values are those of the given row. */
 export const narrowed = (row: unknown, fields: Fields): unknown => {

@@ -2,7 +2,7 @@ import type { FeedChange } from '#wire';
 import type { DeclaredTopic } from '../topics/topic.js';
 import type { StepFailures } from './dead-rows.js';
 import type { DroppedChanges } from './dropped-changes.js';
-import { areSameIn, hasGetterIn, narrowCopyOf, narrowed, type Fields } from './narrow-rows.js';
+import { areSameIn, canNarrow, narrowCopyOf, narrowed, type Fields } from './narrow-rows.js';
 import { Operator, timed, type TimedRow } from './operator.js';
 import { parseRow } from './rows.js';
 import { isCopyable, type RowOrigin, type SharedRows } from './shared-rows.js';
@@ -100,7 +100,7 @@ export class TableRows extends Operator {
   /** Returns the fields that are passed on of this row. */
   private fieldsOf({ row, isShared }: WholeRow): Fields {
     const { fields } = this;
-    return fields === null || isShared || this.isSource || !hasGetterIn(fields, row) ? fields : null;
+    return fields === null || isShared || this.isSource || canNarrow(row, fields) ? fields : null;
   }
 
   private areSame(before: WholeRow, now: WholeRow): boolean {
