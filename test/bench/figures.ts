@@ -5,6 +5,7 @@ import { tableOf } from './result.js';
 import { runCase, type CaseOptions } from './run-case.js';
 
 export const FIGURES_SUMMARY = 'the figures of docs/performance.md, in one run';
+export const VIEW_FIGURES_SUMMARY = 'only those of derived views';
 
 /** Without a case, the benchmark's first one runs. */
 type Figure = readonly [benchmark: string, which?: string | null, options?: Partial<CaseOptions>];
@@ -19,10 +20,22 @@ const compiledPeer = (vs: PeerName): Partial<CaseOptions> => ({ vs, peerWarmUpSe
 const eachOf = (benchmark: string, cases: readonly string[], options: Partial<CaseOptions>): Figure[] =>
   cases.map((which) => [benchmark, which, options]);
 
-export const FIGURES: readonly Figure[] = [
-  ['application', null, { vs: 'db-ivm' }],
-  ['application', null, { vs: 'bare' }],
+export const VIEW_FIGURES: readonly Figure[] = [
   ['application', null, { vs: RELEASE.version }],
+  ['application', null, { vs: 'db-ivm' }],
+  ['application', null, { vs: 'bare', ...ONCE }],
+  ['postgres', 'quiet read', { vs: RELEASE.version }],
+  ['tpch', null, ONCE],
+  ['derived', 'aggregate', { vs: 'kafka' }],
+  ['postgres', 'read'],
+  ['postgres', 'copy', ONCE],
+  // docs/sizing.md rests on these.
+  ['growth', 'restarts', ONCE],
+  ...eachOf('growth', ['plain 1 M', 'count 1 M', 'join 1 M'], ONCE),
+];
+
+export const FIGURES: readonly Figure[] = [
+  ...VIEW_FIGURES,
 
   ['put-spread', '3 nodes', SPREAD],
   ['put-native', null, compiledPeer('nats')],
@@ -30,7 +43,6 @@ export const FIGURES: readonly Figure[] = [
   ['get-rest', null, compiledPeer('etcd')],
   ['latency', null, compiledPeer('etcd')],
   ['transfers', '64 in flight', { ...SCATTERED, warmUpSeconds: 40 }],
-  ['derived', 'aggregate', { vs: 'kafka' }],
   ['kafka-produce', '48 partitions with keys', { ...KAFKA, ...SCATTERED }],
   ['kafka-consume', '48 partitions', KAFKA],
   ['redis', 'SET, 50 connections', compiledPeer('redis')],
@@ -38,19 +50,13 @@ export const FIGURES: readonly Figure[] = [
   ['leader-kill', null, ONCE],
 
   ['put-spread', '1 node', SPREAD],
-  ...eachOf('derived', ['grouped join, equal values', 'grouped join, distinct values'], { vs: 'db-ivm' }),
-  ['derived', 'grouped join, distinct values', { vs: 'bare' }],
 
   // docs/sizing.md rests on these.
-  ['growth', 'restarts', ONCE],
   ['append-batches'],
   ['redis', 'SET, 50 connections, 16 together', compiledPeer('redis')],
   ...eachOf('memory', ['1 M entries', '1 M expiring entries'], ONCE),
   ...eachOf('idle', ['1 partition', '1000 partitions on 1 node'], { ...ONCE, seconds: 10 }),
-  ...eachOf('growth', ['plain 1 M', 'count 1 M', 'join 1 M'], ONCE),
 
-  ['postgres', 'read'],
-  ['postgres', 'copy', ONCE],
   ['streams', 'sessions', { vs: 'kafka' }],
   ...eachOf('queries', ['page', 'total'], compiledPeer('postgres')),
 ];
@@ -58,10 +64,10 @@ export const FIGURES: readonly Figure[] = [
 const secondsSince = (beganMs: number): number => Math.round((performance.now() - beganMs) / 1000);
 
 /** Prints each figure as soon as it is taken, and returns the program's exit code. One that fails does not cost the others. */
-export const runFigures = async (): Promise<number> => {
+export const runFigures = async (figures: readonly Figure[]): Promise<number> => {
   const runBeganMs = performance.now();
   let taken = 0;
-  for (const [name, which, options] of FIGURES) {
+  for (const [name, which, options] of figures) {
     const benchmark = benchmarks.find((each) => each.name === name)!;
     const beganMs = performance.now();
     try {
@@ -72,6 +78,6 @@ export const runFigures = async (): Promise<number> => {
     }
     console.log(`  took ${secondsSince(beganMs)} s`);
   }
-  console.log(`${taken} of ${FIGURES.length} figures took ${(secondsSince(runBeganMs) / 60).toFixed(1)} minutes`);
-  return taken === FIGURES.length ? 0 : 1;
+  console.log(`${taken} of ${figures.length} figures took ${(secondsSince(runBeganMs) / 60).toFixed(1)} minutes`);
+  return taken === figures.length ? 0 : 1;
 };

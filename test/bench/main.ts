@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { FULL_SIZE_SECONDS, PEER_NAMES, type PeerName } from './bench.js';
 import { benchmarks } from './benchmarks/index.js';
-import { FIGURES_SUMMARY, runFigures } from './figures.js';
+import { FIGURES, FIGURES_SUMMARY, VIEW_FIGURES, VIEW_FIGURES_SUMMARY, runFigures } from './figures.js';
 import { GUARD_SUMMARY, runGuard } from './guard.js';
 import { machine } from './machine.js';
 import { RELEASE } from './release.js';
@@ -28,6 +28,7 @@ const list = (): void => {
   );
   console.log(`  ${'guard'.padEnd(16)} ${GUARD_SUMMARY}`);
   console.log(`  ${'figures'.padEnd(16)} ${FIGURES_SUMMARY}`);
+  console.log(`  ${'view-figures'.padEnd(16)} ${VIEW_FIGURES_SUMMARY}`);
   for (const benchmark of benchmarks) {
     console.log(`  ${benchmark.name.padEnd(16)} ${benchmark.summary}`);
     const details = [
@@ -59,7 +60,12 @@ const main = async (): Promise<number> => {
     list();
     return 0;
   }
-  for (const [name, run] of Object.entries({ guard: runGuard, figures: runFigures })) {
+  const wholeRuns = {
+    guard: runGuard,
+    figures: () => runFigures(FIGURES),
+    'view-figures': () => runFigures(VIEW_FIGURES),
+  };
+  for (const [name, run] of Object.entries(wholeRuns)) {
     if (!positionals.includes(name)) continue;
     if (process.argv.length === 3) return run();
     console.error(`${name} runs alone and takes no options`);
