@@ -34,13 +34,13 @@ interface Phase {
 /**
  * The first three kinds of changes alter what later ones cost, so every system gets the same number of them. Stocks and visits do not, and
  * their cost differs most between systems. They come last, so that their number does not alter the other batches.
- * Each of the three costs release 0.6.0 about two seconds, so a system that is three times cheaper is still measured to 2 %.
+ * Each phase takes seconds, because one full garbage collection costs a node about 200 ms, and would decide the figure of a shorter phase.
  */
 const PHASES: readonly Phase[] = [
-  { title: 'new orders and their lines', kind: 'newOrder', batchSize: 500, batches: 16 },
-  { title: "an order's status", kind: 'nextStatus', batchSize: 500, batches: 6 },
-  { title: 'corrections and deletions', kind: 'correct', batchSize: 100, batches: 15 },
-  { title: 'a stock or a last visit', kind: 'touch', batchSize: 100, batches: 5, cpuSecondsMin: 1 },
+  { title: 'new orders and their lines', kind: 'newOrder', batchSize: 500, batches: 40 },
+  { title: "an order's status", kind: 'nextStatus', batchSize: 500, batches: 18 },
+  { title: 'corrections and deletions', kind: 'correct', batchSize: 100, batches: 25 },
+  { title: 'a stock or a last visit', kind: 'touch', batchSize: 100, batches: 5, cpuSecondsMin: 2 },
 ];
 const BATCHES_MAX = 3000;
 
