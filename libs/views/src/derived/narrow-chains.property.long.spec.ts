@@ -19,6 +19,8 @@ const FIRST_SEED = Number(process.env['SIM_SEED'] ?? 1);
 const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0) || 60;
 const ROUNDS = 30;
 const KEYS = 6;
+/** Rows get this number only after some rounds. A function reads the clock for it, and so does that first when changes have been dropped. */
+const LATE_NUMBER = 7;
 const FIELDS = ['a', 'b', 'c', 'd', 'list', 'at'];
 
 const value = z.object({
@@ -56,6 +58,8 @@ class Author {
   /** Returns a number that is computed from the variable, which may be null. */
   private use(row: string): string {
     const field = this.one(FIELDS);
+    if (this.readsClock && this.below(10) === 0)
+      return `(int(${row}?.${field}) === ${LATE_NUMBER} ? int(rowTime() + 9 * Math.random()) : 0)`;
     if (this.below(12) > 0)
       return this.one([
         `int(${row}?.${field})`,
@@ -73,7 +77,6 @@ class Author {
       `[${row}].map((${row}) => int(${row}?.${field}))[0]`,
       `(int(${row}?.${field}) === 3 ? JSON.parse('') : 0)`,
       ...(this.mutates ? [`int(${row}?.list?.push?.(5))`, `(${row} ? (${row}.${field} = 2) : 0)`] : []),
-      ...(this.readsClock ? [`(int(${row}?.${field}) === 2 ? int(rowTime() + 9 * Math.random()) : 0)`] : []),
     ]);
   }
 
@@ -169,7 +172,7 @@ const play = (seed: number): void => {
   const tables = new InPlaceTables();
   const stored = new Map<string, object>();
   const fieldOf = (name: string): unknown => {
-    const n = below(5);
+    const n = tables.now > 30 && below(6) === 0 ? LATE_NUMBER : below(5);
     if (name === 'list') return [below(2), n];
     if (name === 'at') return new Date(n).toISOString();
     return below(12) === 0 ? [null, undefined][below(2)] : n;
