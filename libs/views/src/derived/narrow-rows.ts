@@ -4,7 +4,7 @@ import { ownCopy } from '../boundary/copies.js';
 /** The names of some fields. Null stands for the whole row. */
 export type Fields = readonly string[] | null;
 
-/** What a user's function can read of one of its arguments. */
+/** The fields that a user's function can read of one of its arguments. */
 export interface Reads {
   readonly fields: Fields;
   /** Set if an arrow function destructures the parameter. It then never has the row itself, and every call reads the same fields. */
