@@ -26,6 +26,7 @@ export * from './lineage.js';
 export * from './text-search.js';
 export * from './turn-budget.js';
 export * from './names.js';
+export * from './releases-settings.js';
 export * from './nearest-name.js';
 export * from './limited-lines.js';
 export * from './problem-codes.js';
