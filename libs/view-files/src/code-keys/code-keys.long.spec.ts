@@ -53,7 +53,8 @@ const released = (views: string, others: Files = {}, number = 1): Repository => 
 const keyIn = async (path: string, isWatched = false): Promise<CodeKey> => {
   const files = await ViewFiles.open(path, isWatched);
   const found = files.definitions.find(({ name }) => name === 'a') ?? topicsOf(files).get('a')!;
-  return codeKeyOf(found instanceof DerivedDefinition ? found.step : found)!;
+  const { print: _, ...key } = codeKeyOf(found instanceof DerivedDefinition ? found.step : found)!;
+  return key;
 };
 
 /** Returns the names of the parts that differ, or the reason for a missing key. */

@@ -14,6 +14,7 @@ import type { ViewModule } from '../view-modules.js';
 import { Influences, type Influence } from './influences.js';
 import { LinkedCode, isStatement, type Piece } from './linked-code.js';
 import { filesReadBy, mayExtend, packageContentsOf } from './package-contents.js';
+import { notePrintedKeys, type AnalysedCode } from './printed-keys.js';
 import { hashOf } from './statements.js';
 
 export interface LoadedCode {
@@ -37,8 +38,9 @@ export const noteCodeKeys = (loaded: LoadedCode): void => {
     for (const each of topicsNamedBy([definition], [])) if (!named.has(each)) named.set(each, view);
 
   let keyOf: (declaration: object) => CodeKey | null;
+  let analysed: AnalysedCode | null = null;
   try {
-    keyOf = keysIn(loaded, new Set([...views.keys(), ...topics, ...named.keys()]));
+    keyOf = keysIn(loaded, new Set([...views.keys(), ...topics, ...named.keys()]), (found) => (analysed = found));
   } catch (error) {
     keyOf = () => noKey(error);
   }
@@ -48,6 +50,7 @@ export const noteCodeKeys = (loaded: LoadedCode): void => {
   for (const topic of topics) noteCodeKey(topic, keyOf(topic) ?? unknown);
   for (const [topic, namer] of named)
     if (codeKeyOf(topic) === null) noteCodeKey(topic, keyOf(topic) ?? keyOf(namer) ?? unknown);
+  notePrintedKeys({ ...loaded, named, keyOf }, analysed);
 };
 
 const noKey = (error: unknown): CodeKey => ({ whyNone: toTidelineError(error).message });
@@ -62,7 +65,11 @@ const topicsNamedBy = (definitions: ViewDefinition[], topics: DeclaredTopic[]): 
 };
 
 /** The result gives null for a declaration that no file exports. */
-const keysIn = (loaded: LoadedCode, declarations: ReadonlySet<unknown>): ((declaration: object) => CodeKey | null) => {
+const keysIn = (
+  loaded: LoadedCode,
+  declarations: ReadonlySet<unknown>,
+  onAnalysed: (code: AnalysedCode) => void,
+): ((declaration: object) => CodeKey | null) => {
   const { code, modules } = loaded;
   const files = modules.map(({ path }) => {
     const statements = code.statementsOf(path);
@@ -80,6 +87,7 @@ const keysIn = (loaded: LoadedCode, declarations: ReadonlySet<unknown>): ((decla
     }
   }
   const influences = new Influences(linked, [...roots.values()].flat());
+  onAnalysed({ linked, influences, roots });
   const { packageFiles } = linked;
   const extenders = new Map<string, string[]>();
   const extendersOf = (file: string): string[] =>

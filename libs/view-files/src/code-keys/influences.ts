@@ -12,7 +12,7 @@ import { isStatement, reachOf, type Link, type LinkedCode, type LinkedStatement,
 import { PARSING, hashOf, type NamePath } from './statements.js';
 
 /** The calls of these packages keep the functions that they get for later, and change no argument. */
-const DECLARING_PACKAGES =
+export const DECLARING_PACKAGES =
   /[/\\]node_modules[/\\](zod|valibot|arktype|yup|typebox|@sinclair[/\\]typebox|@nestjs[/\\][\w-]+|class-validator|class-transformer|typeorm|tideline)[/\\](?!.*node_modules)/;
 /** A schema also has plain lists, whose methods call a function at once. */
 const OF_LISTS = /^(map|flatMap|filter|forEach|reduce|reduceRight|find\w*|some|every|then|apply|call)$/;
@@ -39,6 +39,8 @@ export class Influences {
   private readonly changed = new Map<Piece, readonly Piece[] | null>();
   /** The statements that change something while their files load. */
   private readonly actors = new Set<Piece>();
+  /** The actors that name each piece with a state, or write to it. */
+  private readonly changers = new Map<Piece, Piece[]>();
   private readonly origins = new Map<Piece, Piece | null>();
 
   /** `declarations` has the statements that export a declaration, whose functions a node will call. */
@@ -80,6 +82,11 @@ export class Influences {
     return { pieces, hash: hashOf(JSON.stringify([roots.length, described])), problem };
   }
 
+  /** Returns the statements that are seen to change a piece while the files load. `of` also takes those that might do so unseen. */
+  changersOf(piece: Piece): readonly Piece[] {
+    return this.changers.get(piece) ?? [];
+  }
+
   private noteLoading(statement: LinkedStatement): void {
     const run = new Set<Link>();
     const calls =
@@ -108,7 +115,18 @@ export class Influences {
         statement,
         targets.filter((piece) => piece.kind === 'package' || this.hasState(piece)),
       );
-    if (this.changed.has(statement)) this.actors.add(statement);
+    if (!this.changed.has(statement)) return;
+    this.actors.add(statement);
+    const isChangeable = (piece: Piece): boolean =>
+      piece.kind === 'package'
+        ? statement.form === 'effect' && !DECLARING_PACKAGES.test(piece.name)
+        : this.hasState(piece) && !DECLARING_PACKAGES.test(this.sourceOf(piece)?.name ?? '');
+    const written = targetsOf(followed.filter(({ isWrite }) => isWrite)).filter(isStatement);
+    for (const piece of new Set([
+      ...written,
+      ...(this.changed.get(statement) ?? targetsOf(followed)).filter(isChangeable),
+    ]))
+      this.changers.set(piece, [...this.changersOf(piece), statement]);
   }
 
   private noteRunning(statement: LinkedStatement): void {

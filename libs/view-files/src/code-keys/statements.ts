@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import type typescript from 'typescript';
 import { LINKS } from '../view-code.js';
+import { outlineOf, type StatementOutline } from './outlines.js';
 
 /** A name of the module or a global one, and then its members. An import begins with `import` and the specifier. It is empty if unknown. */
 export type NamePath = readonly string[];
@@ -37,6 +38,8 @@ export interface Statement {
   readonly origin: NamePath;
   readonly uses: readonly Use[];
   readonly calls: readonly Call[];
+  /** Bundles of 0.6.0 lack it. */
+  readonly outline?: StatementOutline;
 }
 
 /** The path that stands for a write by a getter, which any read of a property could set off. */
@@ -71,13 +74,17 @@ export const statementsIn = (ts: typeof typescript, code: string): Statement[] =
   const topNames = new Set(nodes.flatMap((node) => declaredBy(ts, node).map(([name]) => name)));
   const isStrict = nodes.length > 0 && /^['"]use strict/.test(nodes[0].getText());
   const assigned = new Set<string>();
+  const imports = new Map<string, string>();
   return nodes.slice(isStrict ? 1 : 0).flatMap((node) => {
     const text = printer.printNode(ts.EmitHint.Unspecified, node, file);
-    const found = new StatementReader(ts, topNames).read(node);
+    const reader = new StatementReader(ts, topNames);
+    const found = reader.read(node);
     // The compiler begins a module with a list of all exports, which changes with each new one.
     if (/^(exports\.[^ ]+ = )+void 0;$/.test(text) && !found.declares.some((name) => assigned.has(name))) return [];
     for (const name of found.declares) assigned.add(name);
-    return { hash: hashOf(`${isStrict} ${text}`), ...found };
+    if (found.form === 'import') imports.set(found.declares[0], found.origin[1]);
+    const outline = outlineOf(ts, node, { uses: reader.pathsByNode, declares: found.declares, imports });
+    return { hash: hashOf(`${isStrict} ${text}`), ...found, outline };
   });
 };
 
@@ -101,6 +108,7 @@ const declaredBy = (ts: typeof typescript, node: Node | undefined): [string, Nod
 };
 
 class StatementReader {
+  readonly pathsByNode = new Map<Node, NamePath[]>();
   private readonly declares: string[] = [];
   private readonly uses: Use[] = [];
   private readonly calls: Call[] = [];
@@ -219,7 +227,8 @@ class StatementReader {
       !dotDotDotToken && ts.isIdentifier(propertyName) ? [...path, propertyName.text] : path,
     );
     const isCalled = ts.isCallExpression(parent) && parent.expression === node;
-    for (const each of paths.length > 0 ? paths : [path]) {
+    this.pathsByNode.set(node, paths.length > 0 ? paths : [path]);
+    for (const each of this.pathsByNode.get(node)!) {
       this.use(each);
       // A function that writes may be called under another name.
       if (!isCalled && (WRITES_ARGUMENT.test(each.join('.')) || WRITER_OF_LIST.test(each.join('.'))))

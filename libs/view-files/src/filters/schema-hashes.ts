@@ -18,24 +18,28 @@ interface Internals extends Schema {
   readonly flatMorphs?: readonly { readonly path: unknown[]; readonly node: { readonly morphs?: unknown[] } }[];
 }
 
-const definitionOf = (schema: Internals): unknown => {
-  if (['zod', 'valibot'].includes(schema['~standard'].vendor)) return schema;
-  const morphs = schema.flatMorphs?.map(({ path, node }) => [
+/** Returns the text of a leaf, given the name of its member. */
+type LeafText = (leaf: unknown, member: string) => string;
+
+interface Line {
+  readonly field: string;
+  /** It is a blank if the line only says that the field exists. */
+  readonly text: string;
+}
+
+const hasDefinition = (schema: Schema): boolean => ['zod', 'valibot'].includes(schema['~standard'].vendor);
+
+const morphsOf = (schema: Internals): [path: string, morphs: unknown[] | undefined][] | undefined =>
+  schema.flatMorphs?.map(({ path, node }) => [
     path.join('.'),
     node.morphs?.filter((each) => !isObject(each) || !('kind' in each)),
   ]);
-  return { input: inputJsonSchemaOf(schema), morphs };
-};
 
 /** `output` covers the fields and their conversions. `whole` also covers what the schema accepts, such as the labels of an enum. */
 export const schemaHashesOf = (
   { value, upgrade }: ValueTopic,
   boundary: Boundary,
 ): { output: string; whole: string } => {
-  const output: string[] = [];
-  const whole: string[] = [];
-  const open = new Set<unknown>();
-
   const textOf = (leaf: unknown): string => {
     try {
       return functionHashOf(leaf, boundary);
@@ -45,10 +49,33 @@ export const schemaHashesOf = (
     }
   };
 
+  const schema = hasDefinition(value) ? value : { input: inputJsonSchemaOf(value), morphs: morphsOf(value) };
+  const { output, whole } = linesOf({ schema, upgrade }, boundary, textOf);
+  const hashOf = (lines: Line[]): string => shortHashOf(lines.map(({ field, text }) => `${field} ${text}`));
+  return { output: hashOf(output), whole: hashOf(whole) };
+};
+
+/** Returns the lines that describe the conversions of each field, by a path such as `.address.city`. */
+export const conversionsOf = (schema: Schema, boundary: Boundary, textOf: LeafText): Map<string, Set<string>> => {
+  const properties = Object.fromEntries(
+    morphsOf(schema)?.map(([path, morphs]) => [path, morphs?.length ? { morphs } : {}]) ?? [],
+  );
+  const root = hasDefinition(schema) ? { schema } : { input: inputJsonSchemaOf(schema), properties };
+  const fields = Map.groupBy(linesOf(root, boundary, textOf).output, ({ field }) => field);
+  return new Map(
+    Array.from(fields, ([field, lines]) => [field, new Set(lines.flatMap(({ text }) => (text === ' ' ? [] : text)))]),
+  );
+};
+
+const linesOf = (root: object, boundary: Boundary, textOf: LeafText): { output: Line[]; whole: Line[] } => {
+  const output: Line[] = [];
+  const whole: Line[] = [];
+  const open = new Set<unknown>();
+
   const visit = (part: unknown, field: string, name: string, converts: boolean): void => {
     if (part === undefined || open.has(part) || open.size > DEPTH_MAX || whole.length > PARTS_MAX) return;
     const isLeaf = !isObject(part) || !/Object|Array/.test(Object.prototype.toString.call(part));
-    const line = `${field} ${name} ${isLeaf ? textOf(part) : ''}`;
+    const line = { field, text: `${name} ${isLeaf ? textOf(part, name) : ''}` };
     whole.push(line);
     if (converts || name === '') output.push(line);
     if (isLeaf) return;
@@ -58,7 +85,7 @@ export const schemaHashesOf = (
       converts || definition['kind'] === 'transformation' || 'catchValue' in definition || 'fallback' in definition;
     const hasFields = name === 'shape' || name === 'properties';
     if (definition['coerce'] === true)
-      output.push(`${field} coerce ${String(definition['type'] ?? definition['typeName'])}`);
+      output.push({ field, text: `coerce ${String(definition['type'] ?? definition['typeName'])}` });
     open.add(part);
     for (const key of Object.keys(definition).toSorted()) {
       // The getter of zod's default would generate a value, so it counts as a function.
@@ -74,6 +101,6 @@ export const schemaHashesOf = (
     open.delete(part);
   };
 
-  visit({ schema: definitionOf(value), upgrade }, '', '', false);
-  return { output: shortHashOf(output), whole: shortHashOf(whole) };
+  visit(root, '', '', false);
+  return { output, whole };
 };

@@ -104,6 +104,8 @@ export class PartialAggregates extends ProjectionDefinition {
   override readonly untyped: UntypedRule;
   override readonly firstStep: ProjectionDefinition['firstStep'];
   override readonly keepsValues: boolean;
+  /** The last step of the derived view that has this aggregate. */
+  readonly owner: ViewStep;
   private readonly grouping: Grouping;
   private readonly firstGrouping: FirstGrouping;
   private readonly valuesOf: ReturnType<typeof resultsOf>;
@@ -120,6 +122,7 @@ export class PartialAggregates extends ProjectionDefinition {
     );
     this.name = `__tideline.${name}.${version}.${of.number}`;
     this.untyped = untypedRuleOf(declared);
+    this.owner = of.view;
     this.grouping = grouping;
     const { steps } = rowStepsOf(step.input);
     this.valuesOf = resultsOf(steps);
