@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { hiddenKey } from '#kernel';
-import { AccessRules } from './access-rules.js';
+import { ACTIONS, AccessRules } from './access-rules.js';
 
 const rules = (...texts: string[]): AccessRules => {
   const parsed = AccessRules.parse(texts);
@@ -42,8 +42,29 @@ describe('access rules', () => {
   });
 
   test.each([
+    ['deploy', true],
+    ['read,deploy *', true],
+    ['admin', true],
+    ['admin *', true],
+    ['admin orders*', false],
+    ['admin __tideline*', false],
+    ['admin __tideline.releases', false],
+    ['read,write,monitor *', false],
+  ])('allow deploys only by that action, or by admin on all topics: %s', (text, isAllowed) => {
+    expect(rules(text).allowEverywhere('deploy')).toBe(isAllowed);
+    expect(rules(text).allowSome('deploy', '__tideline.releases')).toBe(isAllowed);
+  });
+
+  test('with deploy include no other action', () => {
+    expect(ACTIONS.filter((action) => rules('deploy').allowSome(action, 'orders'))).toEqual(['deploy']);
+  });
+
+  test.each([
     ['', 'a rule is'],
-    ['fly *', 'fly is none of read, write, monitor, admin'],
+    ['fly *', 'fly is none of read, write, monitor, deploy, admin'],
+    ['deploy orders*', 'deploy takes no topics or keys'],
+    ['read,deploy orders', 'deploy takes no topics or keys'],
+    ['deploy */key', 'deploy takes no topics or keys'],
     ['read a b', 'a b names no topic'],
     ['read a*b', 'names no topic'],
     ['admin default/x', 'keys narrow read and write only'],

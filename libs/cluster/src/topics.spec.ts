@@ -2,6 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import {
   INTAKE_TOPIC,
   LEVEL_OF,
+  RELEASES_SETTINGS,
+  RELEASES_TOPIC,
   asGroupId,
   asLogTime,
   asNodeId,
@@ -189,4 +191,13 @@ describe('a bound topic', () => {
     alter({ retention: WEEK, configs: { 'cleanup.policy': 'compact' } });
     expect(topic('a')).toMatchObject({ intake: 'postgres', retention: WEEK, view: { defaultTtlMs: null } });
   });
+});
+
+test('the topic of releases is created only at its level, and only by its exact name', () => {
+  const releases = { name: RELEASES_TOPIC, ...RELEASES_SETTINGS };
+  expect(() => start(LEVEL_OF.releases - 1).create(releases)).toThrow('know releases yet');
+  const { create, topic } = start(LEVEL_OF.releases);
+  expect(() => create({ ...releases, name: RELEASES_TOPIC.toUpperCase() })).toThrow('kept for the system');
+  create(releases);
+  expect(topic(RELEASES_TOPIC)?.partitions).toHaveLength(2);
 });

@@ -33,7 +33,7 @@ export const registerUserCommands = (program: Command): void => {
     .argument('<name>')
     .option(
       '--allow <rule>',
-      'access rule: actions (read, write, monitor, admin) and a topic pattern, e.g. "read,write orders*" or "read default/session:*"; repeatable',
+      'access rule: actions (read, write, monitor, admin) and a topic pattern, e.g. "read,write orders*" or "read default/session:*"; or "deploy", which takes no pattern; repeatable',
       (rule: string, rules: readonly string[]) => [...rules, rule],
       [] as readonly string[],
     )

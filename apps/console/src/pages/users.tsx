@@ -10,7 +10,7 @@ import { logIn } from './login';
 
 const RULES = 'read,write orders*\nread *';
 const RULES_HELP =
-  'One rule a line: read, write, monitor or admin (which includes the others), then topics; without one it is for all of them';
+  'One rule a line: read, write, monitor or admin (which includes the others), then topics; without one it is for all of them. The rule deploy takes no topics, and lets the user run code on the nodes';
 
 const pathOf = (name: string): string => `/v1/users/${encodeURIComponent(name)}`;
 

@@ -11,7 +11,16 @@ import {
   type UserRecord,
 } from '#access';
 import type { ClusterAdmin } from '#command-log';
-import { NO_OFFSET, TidelineError, isTidelineError, sameButForCase, logTimeNow, type Clock } from '#kernel';
+import {
+  LEVEL_OF,
+  NO_OFFSET,
+  TidelineError,
+  assertLevel,
+  isTidelineError,
+  sameButForCase,
+  logTimeNow,
+  type Clock,
+} from '#kernel';
 import type { Machine } from '#platform';
 import { TOKEN_PREFIX, type Access } from './access.js';
 import type { User } from './user.js';
@@ -188,6 +197,7 @@ export class UserAdministration {
           `there is a user ${similar}: names that differ only by case are taken for one another`,
         );
       }
+      if (record !== null) assertRulesKnown(record, cluster);
       const json = record && JSON.stringify(record);
       const expected = known?.offset ?? NO_OFFSET;
       const changed = (): boolean => (access.users.get(name)?.offset ?? NO_OFFSET) !== expected;
@@ -204,6 +214,16 @@ export class UserAdministration {
     }
   }
 }
+
+/**
+ * A node ignores a record with a rule that it cannot parse, and so would keep the user's earlier rights and credentials.
+ * @throws TidelineError `unsupported-version` · `not-ready`
+ */
+const assertRulesKnown = ({ allow }: UserRecord, cluster: ClusterAdmin): void => {
+  const rules = AccessRules.parse(allow);
+  if (typeof rules !== 'string' && rules.names('deploy'))
+    assertLevel(cluster.describe(), LEVEL_OF.releases, 'the right deploy');
+};
 
 const existing = (name: string, record: UserRecord | null): UserRecord => {
   if (record !== null) return record;

@@ -16,7 +16,7 @@ const changes = {
   allow: Type.Optional(
     Type.Array(Type.String(), {
       description:
-        'Access rules: actions (read, write, monitor, or admin, which includes the others) and a topic or view pattern, e.g. "read,write orders*" or "read default/session:*"',
+        'Access rules: actions (read, write, monitor, or admin, which includes the others) and a topic or view pattern, e.g. "read,write orders*" or "read default/session:*". The rule "deploy" takes no pattern, and only admin on all topics includes it',
     }),
   ),
 };
