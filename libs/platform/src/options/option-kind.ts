@@ -254,10 +254,18 @@ export const hosts: OptionKind<readonly string[]> = list(
   [String],
 );
 
+const RESERVED = 'is a name that is kept for the system';
+
+/** An option that named a topic of the system would let another Kafka or a client stand in for it, or read it. */
+const usersName = (name: string): string | Rejection => {
+  if (isReservedName(name)) return new Rejection(RESERVED);
+  return TOPIC_NAME_PATTERN.test(name) ? name : REJECTED;
+};
+
 export const viewNames: OptionKind<readonly string[]> = list(
   'VIEW,…',
   'names of views, separated by commas',
-  (text) => (TOPIC_NAME_PATTERN.test(text) ? text : REJECTED),
+  usersName,
   String,
   [String],
 );
@@ -274,7 +282,8 @@ export const followedNames: OptionKind<readonly FollowedName[]> = list(
   'names of topics, each perhaps with :earliest or :latest, separated by commas',
   (text) => {
     const [, name, start = null] = /^(.*?)(?::(earliest|latest))?$/s.exec(text)!;
-    return TOPIC_NAME_PATTERN.test(name) ? ({ name, start } as FollowedName) : REJECTED;
+    const checked = usersName(name);
+    return typeof checked === 'string' ? ({ name, start } as FollowedName) : checked;
   },
   followedText,
   [({ name }) => name],
@@ -363,7 +372,7 @@ export const topics: OptionKind<readonly TopicOption[]> = list(
   (text) => {
     const [spec, ...parts] = text.split('+');
     const [topic, partitions = '1', ...rest] = spec.split(':');
-    if (isReservedName(topic)) return new Rejection('is a name that is kept for the system');
+    if (isReservedName(topic)) return new Rejection(RESERVED);
     if (rest.length > 0 || topicNameProblem(topic) !== null) return REJECTED;
     const number = /^\d{1,4}$/.test(partitions) ? Number(partitions) : 0;
     if (number < 1 || number > PARTITIONS_MAX) {
