@@ -1,5 +1,5 @@
 import type { SurveyedPartition } from '#backup';
-import { GROUPS_TOPIC, INTAKE_TOPIC } from '#kernel';
+import { GROUPS_TOPIC, INTAKE_TOPIC, RELEASES_TOPIC } from '#kernel';
 import { timeText } from './output.js';
 
 /** The most partitions that one line names. The output of --json has all. */
@@ -8,6 +8,8 @@ const NAMES_MAX = 20;
 export const isGroupsPartition = (name: string): boolean => name.startsWith(`${GROUPS_TOPIC}/`);
 
 export const isIntakePartition = (name: string): boolean => name.startsWith(`${INTAKE_TOPIC}/`);
+
+export const isReleasesPartition = (name: string): boolean => name.startsWith(`${RELEASES_TOPIC}/`);
 
 export const INTAKE_TEXT = "the intake's position";
 

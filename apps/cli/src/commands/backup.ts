@@ -12,6 +12,7 @@ import {
   LOSS_NOTES,
   isGroupsPartition,
   isIntakePartition,
+  isReleasesPartition,
   keptText,
   lossText,
   partitionLines,
@@ -213,11 +214,15 @@ const restore = async (command: Command, root: string, options: RestoreFlags): P
 const deviationNotes = ({ time: wanted, deviations }: Pick<RestoreResult, 'time' | 'deviations'>): string[] => {
   const lines = partitionLines(deviations, ({ time, reason }) => `restored ${stateText(time)}, because ${reason}`);
   const isLater = ({ time }: { readonly time: number | null }): boolean => time !== null && time > wanted;
-  const topics = deviations.filter(({ name }) => !isGroupsPartition(name) && !isIntakePartition(name));
+  const topics = deviations.filter(
+    ({ name }) => !isGroupsPartition(name) && !isIntakePartition(name) && !isReleasesPartition(name),
+  );
   const groups = deviations.find(({ name }) => isGroupsPartition(name));
   if (!topics.every(isLater))
     lines.push('what consumers and expiredTo wrote to those partitions since then may not be written again');
   if (topics.some(isLater)) lines.push('consumers may repeat writes that the later partitions have already');
+  if (deviations.some(({ name }) => isReleasesPartition(name)))
+    lines.push('the release that serves may be of another time than the data, or lack its code: deploy again');
   if (groups?.time === null) lines.push('consumer groups start as new ones do');
   else if (groups)
     lines.push(isLater(groups) ? 'consumer groups may skip records' : 'consumer groups repeat the records since then');

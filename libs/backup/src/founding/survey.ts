@@ -103,7 +103,8 @@ export class DirectorySurvey {
         const snapshots = await this.snapshotsOf(topicIdOf(clusterId, partitions[0]), partition);
         let found = await this.copies.bestCopy(entry, partition);
         // An operator deletes a topic whose view cannot be built, but cannot delete one of the system. So that one starts empty.
-        if (isReservedName(topic) && snapshots.length === 0 && (found.log?.firstOffset ?? 1) > 1)
+        // The topic of releases has no view, so the rest of its log is all that it needs.
+        if (isReservedName(topic) && view.kind === 'map' && snapshots.length === 0 && (found.log?.firstOffset ?? 1) > 1)
           found = this.copies.newCopy(
             group,
             [found.copy, ...found.spare],
