@@ -340,6 +340,7 @@ export class LocalLogNode implements LogNode, LocalNode {
       nextGroup: metadata?.nextGroup ?? asGroupId(1),
       nodes: this.options.nodes(),
       ...(medianMs !== null && { medianMs }),
+      ...(metadata !== null && metadata.users.all.size > 0 && { hasUsers: true }),
       // A node that has not read its metadata yet knows the level from its last run.
       level: metadata?.topics.size ? metadata.members.level : (follower?.parts.directory.level ?? FIRST_PROGRAM.level),
       topics: metadata ? [...metadata.topics.values()].map((topic) => this.describeTopic(topic, metadata)) : [],

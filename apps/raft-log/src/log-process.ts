@@ -37,6 +37,7 @@ import {
   type Clock,
   type GroupId,
   type NodeId,
+  type Offset,
   type Rng,
   type Scheduler,
 } from '#kernel';
@@ -119,7 +120,9 @@ export interface LogProcessOptions {
     | 'replaceAfter'
     | 'moveRate'
   > &
-    Partial<Pick<TidelineOptions, 'durability' | 'clockLeapMax'>> & { readonly topics: readonly TopicSpec[] };
+    Partial<Pick<TidelineOptions, 'durability' | 'clockLeapMax' | 'deploys'>> & {
+      readonly topics: readonly TopicSpec[];
+    };
   /** The data directory of a node that belongs to a cluster. */
   readonly directory: DataDirectory;
   /** The advertised addresses of this process's services, by name. */
@@ -182,6 +185,8 @@ export class LogProcess implements LogCopies, LogNodes {
   /** Whether a leader has changed during the pause. */
   private hasNewLeaders = false;
   private firstTopics: 'unasked' | 'asked' | 'answered' = 'unasked';
+  /** The last offset of the metadata's log when it was opened; null until then. */
+  private metadataEndAtStart: Offset | null = null;
   private closed = false;
   private logListener: Listener | null = null;
   /** Rejections that have been logged. Each is logged once, though it recurs with every attempt to connect. */
@@ -485,6 +490,7 @@ export class LogProcess implements LogCopies, LogNodes {
       directory: path,
       bootstrapVoters: firstVoters,
     });
+    this.metadataEndAtStart = this.node.group(META_GROUP)?.lastOffset ?? NO_OFFSET;
   }
 
   private follow(group: Group): void {
@@ -625,12 +631,24 @@ export class LogProcess implements LogCopies, LogNodes {
 
   /** Why nodes without a join secret are rejected: a single node that has users admits none. A cluster of several nodes keeps working. */
   get rejectionOfStrangers(): TidelineError | null {
+    // A connection stays open, so one that came in before the users were read could append a release later.
+    if (this.parts.options.deploys === true && this.mayBeAloneWithUnreadUsers)
+      return new TidelineError('not-ready', 'this node does not know yet whether its cluster has users');
     if (this.follower === null) return null;
     const { users, members } = this.follower.metadata;
     if (users.all.size === 0 || [...members.nodes.values()].filter(({ state }) => state !== 'gone').length > 1)
       return null;
     const way = 'copy one file to DATA-DIR/join-secret of each and start them again; openssl rand -hex 32 makes one';
     return new TidelineError('unauthorized', `this cluster has users, and its nodes have no join secret: ${way}`);
+  }
+
+  /** A node of several needs its peers to learn what is committed, or to repair its metadata, so it cannot wait for those first. */
+  private get mayBeAloneWithUnreadUsers(): boolean {
+    const { follower, metadataEndAtStart } = this;
+    if (metadataEndAtStart === null) return true;
+    if (follower === null || follower.metadata.offset >= metadataEndAtStart) return false;
+    const { voters, outgoing, learners } = follower.parts.group.configuration;
+    return voters.includes(this.node.nodeId) && voters.length + outgoing.length + learners.length === 1;
   }
 
   private sayOnce(message: string): void {

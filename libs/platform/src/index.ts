@@ -1,3 +1,4 @@
+export { whyDeploysAreUnsafe } from './deploy-safety.js';
 export * from './health.js';
 export type { HttpEdge, HttpOptions } from './http/http-adapter.js';
 export * from './http/problem-details.js';

@@ -31,6 +31,8 @@ export interface Platform {
   readonly module: DynamicModule;
   /** Makes the transport between nodes. It reads the join secret, which a first node creates. @throws TidelineError `bad-option` */
   peerTransport(): Transport;
+  /** Whether `peerTransport` has made a transport that authenticates nobody. A secret that is put in place later does not change that. */
+  readonly trustsStrangers: boolean;
   /** Rejects connections from other nodes while `rejection` returns an error. It applies only if nodes do not authenticate. */
   rejectPeers(rejection: Rejection): void;
   /** Tells `machine.clock` where it finds the median of the cluster's clocks. The part that connects the process to the log calls it. */
@@ -53,6 +55,7 @@ export const openPlatform = (
   let medianOfClocks = (): number | null => null;
   const machine = { ...given, clock: withMedian(clock, () => medianOfClocks()) };
   let rejectionOfPeers: Rejection = () => null;
+  let trustsStrangers = false;
   const platform: Platform = {
     options,
     logger,
@@ -71,7 +74,11 @@ export const openPlatform = (
     peerTransport: () => {
       if (ca !== null && tls !== null) return machine.transportWith({ peers: { identity: tls } });
       const key = machine.joinKeyOf(options);
+      trustsStrangers ||= key === null;
       return machine.transportWith(key === null ? { rejection: () => rejectionOfPeers() } : { peers: { key } });
+    },
+    get trustsStrangers() {
+      return trustsStrangers;
     },
     rejectPeers: (rejection) => {
       rejectionOfPeers = rejection;

@@ -211,5 +211,8 @@ const clusterState = message({
 });
 
 /** `medianMs` is the median of the nodes' clocks, in ms since the epoch. It is absent until the describing node has heard another clock. */
-export const clusterDescription = joined(clusterState, optionalField(LEVEL_OF.clockMedian, 'medianMs', u64));
+const withMedian = joined(clusterState, optionalField(LEVEL_OF.clockMedian, 'medianMs', u64));
+
+/** `hasUsers` is absent while the cluster has none. It is for processes that load releases, and do not follow the metadata. */
+export const clusterDescription = joined(withMedian, optionalField(LEVEL_OF.releases, 'hasUsers', bool));
 export type ClusterDescriptionMessage = Decoded<typeof clusterDescription>;
