@@ -18,7 +18,7 @@ const table = {
   'kafka-log': ['kernel', 'wire', 'kafka', 'net', 'command-log'],
   maps: ['kernel', 'wire'],
   views: ['kernel', 'wire', 'maps'],
-  'view-files': ['kernel', 'views'],
+  'view-files': ['kernel', 'wire', 'storage', 'command-log', 'snapshots', 'views'],
   'view-reads': ['kernel', 'wire', 'maps', 'views', 'command-log'],
   catalog: ['kernel', 'sqlite'],
   snapshots: ['kernel', 'storage', 'maps'],

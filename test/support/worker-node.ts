@@ -5,7 +5,7 @@ import type { INestApplication } from '@nestjs/common';
 import { RaftLogModule } from '#apps/raft-log';
 import { StandaloneModule } from '#apps/standalone';
 import { TidelineLogger, createApp, listen, loadOptions, openPlatform } from '#platform';
-import { ViewFiles } from '#view-files';
+import { NodeCode } from '#view-files';
 import {
   ClusterLauncher,
   LaunchedProcess,
@@ -37,7 +37,7 @@ class WorkerNode extends LaunchedProcess {
     const platform = openPlatform(options, { logger: new TidelineLogger({ ...options, sink }) });
     const root =
       this.app === 'standalone'
-        ? StandaloneModule.forRoot(platform, { viewFiles: await ViewFiles.of(platform) })
+        ? StandaloneModule.forRoot(platform, { code: await NodeCode.open(platform) })
         : RaftLogModule.forRoot(platform, platform.peerTransport());
     const app = await createApp(platform, root);
     await listen(platform, app).catch(async (error: unknown) => {

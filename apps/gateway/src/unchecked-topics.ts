@@ -1,5 +1,5 @@
 import type { ClusterAdmin } from '#command-log';
-import { LEVEL_OF } from '#kernel';
+import { LEVEL_OF, RELEASES_TOPIC } from '#kernel';
 import type { Platform } from '#platform';
 import type { DeclaredTopics } from '#views';
 
@@ -35,15 +35,23 @@ export class UncheckedTopics {
   private async look(): Promise<void> {
     const { cluster, declared } = this;
     if (cluster.describe().level < LEVEL_OF.declaredTopics) return;
+    if (!this.platform.options.deploys && cluster.describe().topics.some(({ name }) => name === RELEASES_TOPIC))
+      return this.say(
+        'the cluster has releases, and this process takes none, so it checks writes by its own files or not at all. Start it with --deploys',
+      );
     const all = await cluster.controller.checkedTopics();
     const names = all
       .filter((name) => !declared.byName.has(name))
       .toSorted()
       .join(', ');
-    if (names !== '' && names !== this.said)
-      this.warn(
+    this.say(
+      names &&
         `writes through this process are not checked for topics that other nodes declare: ${names}. Give it the same --views`,
-      );
-    this.said = names;
+    );
+  }
+
+  private say(line: string): void {
+    if (line !== '' && line !== this.said) this.warn(line);
+    this.said = line;
   }
 }

@@ -80,6 +80,7 @@ export class TopicCreation {
   /** A test node runs without the database on purpose, so it logs that, and leaves it out of the status. */
   isTestNode = false;
   private isClosed = false;
+  private isLooking = false;
   private cancelRound: () => void = () => undefined;
   private readonly problemLog = new ProblemLog((line) => this.parts.warn(line));
   /** The reason why each missing topic is not created, by the topic's name. */
@@ -96,12 +97,24 @@ export class TopicCreation {
           `topic ${name} is one of Kafka: it is created and changed there, and its declared settings do not apply: ${ignored.join(', ')}`,
         );
     }
-    void this.round();
+    this.hurry();
+  }
+
+  /** Looks at the topics now, and not only after the usual pause. It forgets the obstacles, which may be those of another declaration. */
+  hurry(): void {
+    this.obstacles.clear();
+    this.cancelRound();
+    if (!this.isLooking) void this.round();
   }
 
   /** Whether the topic is declared and about to be created. */
   isDue(topic: string): boolean {
     return !this.obstacles.has(topic) && this.missing.some(({ name }) => name === topic);
+  }
+
+  /** Returns why a missing topic is not created; undefined if no obstacle is known. */
+  obstacleOf(topic: string): string | undefined {
+    return this.obstacles.get(topic);
   }
 
   get problems(): NodeProblem[] {
@@ -114,7 +127,8 @@ export class TopicCreation {
 
   private get topicProblems(): NodeProblem[] {
     const { topics } = this.parts.cluster.describe();
-    const own = this.own.flatMap(({ name, settings }): NodeProblem[] => {
+    const serving = this.own.filter(({ name }) => this.parts.declared.byName.has(name));
+    const own = serving.flatMap(({ name, settings }): NodeProblem[] => {
       const topic = topics.find((each) => each.name === name);
       if (topic === undefined) {
         const obstacle = this.obstacles.get(name);
@@ -125,7 +139,7 @@ export class TopicCreation {
       const detail = `topic ${name} differs from its declaration: ${differences.join(', ')}. Change the declaration, or the topic with: tideline apply FILE`;
       return differences.length === 0 ? [] : [{ code: 'topic-differs', view: '', detail }];
     });
-    return [...own, ...(this.parts.bindings?.problemsOf(this.own) ?? [])];
+    return [...own, ...(this.parts.bindings?.problemsOf(serving) ?? [])];
   }
 
   /** Development can run without the database on purpose, so its absence is only a warning. */
@@ -144,10 +158,10 @@ export class TopicCreation {
     );
   }
 
-  /** The declared topics that are not external. */
+  /** The declared topics that are not external, with those that a staged release adds. */
   private get own(): DeclaredTopic[] {
     const { declared, options } = this.parts;
-    return [...declared.byName.values()].filter(({ name }) => !options.kafkaTopics.includes(name));
+    return [...declared.prepared.values()].filter(({ name }) => !options.kafkaTopics.includes(name));
   }
 
   /** The topics to create. */
@@ -160,12 +174,14 @@ export class TopicCreation {
 
   private async round(): Promise<void> {
     const { scheduler } = this.parts;
+    this.isLooking = true;
     // A failure that passes by itself ends the round, and the next one tries again.
     await this.createMissing().catch(() => undefined);
     const isBound = await this.parts.bindings?.bind(this.own).then(
       () => true,
       () => false,
     );
+    this.isLooking = false;
     if (this.isClosed) return;
     this.isStarting &&= isBound === false || this.missing.some(({ name }) => !this.obstacles.has(name));
     this.problemLog.update([

@@ -4,6 +4,7 @@ export * from './entries.js';
 export * from './groups.js';
 export * from './intakes.js';
 export * from './records.js';
+export * from './releases.js';
 export * from './schema-parts.js';
 export * from './skipped-events.js';
 export * from './topics.js';

@@ -49,6 +49,8 @@ export const PROBLEM_KINDS = {
   'projection-outdated': 'problem',
   'region-cut-off': 'problem',
   'region-lacks-split': 'problem',
+  'release-missing': 'problem',
+  'restart-due': 'warning',
   'script-stopped': 'problem',
   'slot-large': 'problem',
   'slot-unbounded': 'warning',

@@ -1,5 +1,6 @@
 import { TidelineError, systemScheduler, toTidelineError, type Scheduler } from '#kernel';
 import {
+  DerivedDefinition,
   StreamDefinition,
   isDeclaredTopic,
   isViewDeclaration,
@@ -24,8 +25,6 @@ export interface Loading {
   readonly path: string;
   readonly scheduler?: Scheduler;
   warn(message: string): void;
-  /** Returns the edition of the views that a module exports. See ProjectionDefinition. */
-  editionOf?(module: ViewModule): string;
 }
 
 export interface LoadedDeclarations extends Declarations {
@@ -68,7 +67,7 @@ const collect = async (
       const exported = [...new Set(Object.values(Object(module.exports) as object))];
       const fresh = exported.filter(isViewDeclaration).filter((view) => !views.has(view));
       const own: Declarations = {
-        definitions: fresh.map((view) => definitionIn(module, view, loading)),
+        definitions: fresh.map((view) => definitionIn(module, view)),
         topics: exported.filter(isDeclaredTopic),
       };
       const repeated = repeatedIn(own, earlier);
@@ -90,6 +89,7 @@ const collect = async (
   }
   onLoaded();
   noteCodeKeys({ code, modules: modules.all, views, topics: [...topics], environment });
+  modules.keepMapsFor([...topics, ...Array.from(views.values(), holderOf)]);
   if (views.size > 0 || topics.size > 0) return all();
   throw new TidelineError(
     'bad-option',
@@ -97,9 +97,15 @@ const collect = async (
   );
 };
 
-const definitionIn = (module: ViewModule, view: ViewDeclaration, loading: Loading): ViewDefinition => {
+/** Returns the object that all definitions of a view share, whatever their versions are. */
+const holderOf = (definition: ViewDefinition): object => {
+  if (definition instanceof DerivedDefinition) return definition.step;
+  return definition instanceof StreamDefinition ? definition.stream : definition.type;
+};
+
+const definitionIn = (module: ViewModule, view: ViewDeclaration): ViewDefinition => {
   try {
-    return viewDefinitionOf(view, loading.editionOf?.(module));
+    return viewDefinitionOf(view);
   } catch (error) {
     throw defect(module.path, null, toTidelineError(error).message, error);
   }

@@ -26,6 +26,7 @@ import type { Bookmark } from '#wire';
 import { inMemoryCatalog } from '../../../libs/catalog/src/testing/index.js';
 import { MemorySink, MemorySource } from '../../../libs/kernel/src/testing/index.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
+import { NodeCode } from '#view-files';
 import type { Launch } from '../../chaos/life/site.js';
 import { watchAssertions } from '../checkers/view-assertions.js';
 import type { SimulatedProcess } from './simulated-process.js';
@@ -143,7 +144,9 @@ export class SeededNode {
     const openKafka = (): TeamSource => new TeamSource(this.simulation.teamKafka, process.io, this.simulation);
     const kafkaSinks: TopicSinks = (names) =>
       this.simulation.kafkaTarget.sink(names, { server: this.simulation.test.io, client: process.io });
-    const code = this.simulation.hasCodeKeys ? { viewFiles: viewFilesOf(views) } : { views: exportsOf(views) };
+    const code = this.simulation.hasCodeKeys
+      ? { code: await NodeCode.open(platform, { files: viewFilesOf(views) }) }
+      : { views: exportsOf(views) };
     const app = await createApp(platform, StandaloneModule.forRoot(platform, { ...code, openKafka, kafkaSinks }));
     closeOnSignal(app, {
       timeoutMs: options.shutdownTimeoutMs,

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { compileFunction } from 'node:vm';
 import { transformSync } from '@swc/core';
 import * as zod from 'zod';
-import type { ViewFiles } from '#view-files';
+import type { LoadedDeclarations } from '#view-files';
 import { DerivedDefinition, declarationsAmong, noteCodeKey, topicsOf } from '#views';
 import * as views from '#views/package';
 
@@ -19,10 +19,10 @@ export const exportsOf = (text: string): unknown[] => {
 };
 
 /** Returns the text as a node gets it from `--views`, so that its views can be stored. The key of each declaration covers the whole text. */
-export const viewFilesOf = (text: string): ViewFiles => {
+export const viewFilesOf = (text: string): LoadedDeclarations => {
   const declarations = declarationsAmong(exportsOf(text));
   const codeHash = createHash('sha256').update(text).digest('hex');
   for (const each of [...declarations.definitions, ...topicsOf(declarations).values()])
     noteCodeKey(each instanceof DerivedDefinition ? each.step : each, { parts: { 'its code': codeHash } });
-  return { ...declarations, codeHash } as ViewFiles;
+  return { ...declarations, codeHash };
 };

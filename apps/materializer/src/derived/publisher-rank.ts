@@ -37,7 +37,6 @@ export const rankOfRows = ({ plan, sources }: Dataflow): PublisherRank => {
       );
     ids.push(...partitions.slice(0, 1).map(({ publishedSourceId }) => publishedSourceId));
   }
-  // An edition, which follows the version in an id, is no rank.
   const raised = ids.filter((id) => versionOf(id) > 1).map((id) => `${id.split('@', 1)[0]}@${versionOf(id)}`);
   const raises = Math.min(
     raised.reduce((sum, id) => sum + versionOf(id) - 1, 0),

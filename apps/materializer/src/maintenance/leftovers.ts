@@ -1,5 +1,5 @@
 import { wasDeleted, type ClusterDescription } from '#command-log';
-import { asPartitionId, ownerOfPartials, toTidelineError } from '#kernel';
+import { asPartitionId, ownerOfPartials, toTidelineError, viewNameOf, viewVersionOf } from '#kernel';
 import { archiveNameOf, type SnapshotSource } from '#snapshots';
 import { Subject } from 'rxjs';
 import type { SnapshotRounds } from './snapshot-rounds.js';
@@ -7,9 +7,6 @@ import type { PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
 import type { HostPlacement } from '../partition/placement.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
-
-/** Number of earlier versions whose snapshots are removed. */
-const DISCARDED_VERSIONS_BACK = 8;
 
 interface LeftoversParts extends Pick<PartitionHost, 'archive' | 'events'> {
   readonly views: ReadonlyMap<string, HostedView>;
@@ -75,7 +72,7 @@ export class Leftovers {
     }
   }
 
-  /** Removes the snapshots of the versions and editions before the served one, after a snapshot of that. */
+  /** Removes the snapshots of the versions before the served one, after a snapshot of that. */
   async discardEarlier({ definition, topicId, partitions, starts }: HostedView): Promise<void> {
     const { views, store, rounds } = this.parts;
     const { name, version } = definition!;
@@ -83,16 +80,31 @@ export class Leftovers {
     // The served version needs a snapshot for the next restart. The wait also lets a closed version's snapshot finish, so it is removed.
     for (const hosted of partitions) rounds?.request(hosted);
     await rounds?.settled();
-    const length = Math.min(version - 1, DISCARDED_VERSIONS_BACK);
-    const earlier = Array.from({ length }, (_, i) => `${name}@${version - 1 - i}`);
-    const editions = store.readableSources().filter(({ view }) => view.startsWith(`${name}@`) && /@\d+-/.test(view));
-    for (const id of new Set([...earlier, ...editions.map(({ view }) => view)])) {
+    // Up to 0.6.0, `--watch` has added a hash to the version in an id.
+    const isEarlier = (id: string): boolean =>
+      id.startsWith(`${name}@`) && (viewVersionOf(id) < version || /@\d+-/.test(id));
+    for (const id of new Set(
+      store
+        .readableSources()
+        .map(({ view }) => view)
+        .filter(isEarlier),
+    )) {
       for (const partition of partitions.keys()) {
-        if (this.closed || views.has(id)) return;
+        if (this.closed || views.has(id)) break;
         // The earlier version's states stay until the served one has a snapshot, since the log may lack their events.
         if (!starts.has(partition) || store.newest(starts.get(partition)!.source) !== null)
           await store.discardAll({ topicId, view: id, partition: asPartitionId(partition) });
       }
+    }
+  }
+
+  /** Removes the snapshots of versions that have never served. A later version would take them for its predecessor's. */
+  async discardAbandoned(isAbandoned: (view: string, version: number) => boolean): Promise<void> {
+    const { views, store, rounds } = this.parts;
+    await rounds?.settled();
+    for (const source of store?.readableSources() ?? []) {
+      const isLeft = !views.has(source.view) && isAbandoned(viewNameOf(source.view), viewVersionOf(source.view));
+      if (isLeft && !this.closed) await store!.discardAll(source);
     }
   }
 

@@ -78,7 +78,7 @@ const recordStage = async (
     await new Promise<void>((resolve, reject) => {
       hosted.waiters.add(offset, CHECK_MS, (error) => (error === null ? resolve() : reject(error)));
     });
-  const stage: StartStage = isTrimmed && !definition.isDraft && hosted.snapshotOffset > 0 ? 'final' : 'built';
+  const stage: StartStage = isTrimmed && hosted.snapshotOffset > 0 ? 'final' : 'built';
   if (last?.stage !== stage && !hosted.isClosed) await records.append(last, { ...start, stage });
   return false;
 };

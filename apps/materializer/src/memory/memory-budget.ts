@@ -40,6 +40,8 @@ interface Halt {
  */
 export class MemoryBudget {
   /** Each kind of view, and whatever else holds data, enters itself. */
+  /** Present while a release is being built. It frees that build before any serving view halts, and returns whether there was any. */
+  giveWay: ((reason: string) => boolean) | null = null;
   readonly holders = new Set<{ readonly accounts: readonly Account[] }>();
   private readonly heap: LiveHeap | null;
   private readonly halts = new Map<string, Halt>();
@@ -111,10 +113,22 @@ export class MemoryBudget {
     this.watchedAtMs = nowMs;
     this.heap?.watch();
     if (this.judged === this.recent) return;
+    const bytesMax = Math.min(this.bytesAt('derivedViews'), this.bytesAt('writes'));
     if (this.recent.bytes > this.bytesAt('derivedViews')) this.abandonCopies();
+    if (this.recent.bytes > bytesMax)
+      this.makesWay(
+        `all views took ${roughByteSize(this.recent.bytes)}, and --memory allows ${formatByteSize(bytesMax)}`,
+      );
     this.judged = this.recent;
     const excess = countedExcess(this.views, this.judged.bytes, this.options);
-    if (excess !== null) this.halt(excess);
+    if (excess !== null && !this.makesWay(`view ${excess.account.view} would halt: ${excess.reason}`))
+      this.halt(excess);
+  }
+
+  private makesWay(reason: string): boolean {
+    const hasFreed = this.giveWay?.(reason) === true;
+    if (hasFreed) this.sum = null;
+    return hasFreed;
   }
 
   private abandonCopies(): void {
@@ -129,6 +143,8 @@ export class MemoryBudget {
     const heap = this.heap!;
     this.reportHeap();
     this.lookForRoomLater();
+    if (this.makesWay(this.heapProblem ?? "Node's heap is full"))
+      return void options.scheduler.defer(() => this.isClosed || heap.collect());
     const holders = holdersOfHeap(views, heap.bytes, options);
     const excesses = holders.length === 0 && hasGrown ? fillersOfHeap(views, heap.bytes, options) : holders;
     for (const excess of excesses) this.halt(excess);

@@ -51,10 +51,10 @@ export class ServedVersions {
     return answers.length > 0 && (await Promise.all(answers)).every((each) => each !== 0);
   }
 
-  /** Resolves when these partitions remember the version, or that is no longer wanted. A first version, or a draft, replaces none. */
-  async note({ version, isDraft }: { version: number; isDraft: boolean }, partitions: Iterable<number>): Promise<void> {
+  /** Resolves when these partitions remember the version, or that is no longer wanted. A first version replaces none. */
+  async note({ version }: { readonly version: number }, partitions: Iterable<number>): Promise<void> {
     const level = this.host.cluster?.describe().level ?? THIS_PROGRAM.level;
-    if (version === 1 || isDraft || !this.canRemember || level < LEVEL_OF.startRecords) return;
+    if (version === 1 || !this.canRemember || level < LEVEL_OF.startRecords) return;
     const record = { stage: 'named', firstOffset: asOffset(version), partitions: 0, migrates: false } as const;
     const noted = [...partitions].map((partition) =>
       this.repeated(async () => {

@@ -34,8 +34,9 @@ export class ExternalBeginning extends VersionBeginning {
   }
 
   override async find(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null> {
-    if (this.beginsAtRecord) throw this.needsOwnLog();
     const { definition, target } = this;
+    if (definition.migration?.keepsStates === true) return this.carried(history, wanted, request);
+    if (this.beginsAtRecord) throw this.needsOwnLog();
     const start = (await history.whole(wanted, request))!;
     const firstOffset = asOffset(start.view.offset + 1);
     const isCompacted = await this.isCompactedFrom(firstOffset, request);
@@ -48,7 +49,7 @@ export class ExternalBeginning extends VersionBeginning {
       partition: target.partition,
     });
     const hasBegun = wanted.after !== undefined || versions.some(({ id }) => id === definition.id);
-    if (hasBegun && !definition.isDraft) return null;
+    if (hasBegun) return null;
     const predecessors = this.predecessorsAmong(versions);
     for (const id of mayForget(definition) ? [] : predecessors) {
       if (isCompacted) throw this.wouldLose(id, 'compacted');
@@ -63,12 +64,23 @@ export class ExternalBeginning extends VersionBeginning {
     return { ...start, isNew: true };
   }
 
+  /**
+   * Without a start record, each host takes the states of the version before wherever its own snapshot of them ends. So a release keeps
+   * such states only if both versions make the same of the events.
+   */
+  private async carried(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null> {
+    const other = await history.snapshotElsewhere(wanted, request);
+    if (other !== null || wanted.after !== undefined) return other;
+    const view = await this.options.migration!.latest(request);
+    return view && { view, name: 'the states of the version before', isNew: true };
+  }
+
   /** Whether the version has run on this node while this partition was empty, or did not exist. */
   private async hasBegunElsewhere(): Promise<boolean> {
     const { held, mapOptions, view } = this.options;
     if (this.stored instanceof Error) this.stored = held.storedPartitions(view);
     if (this.stored instanceof Error) throw this.stored;
-    for (const source of this.definition.isDraft ? [] : this.stored) {
+    for (const source of this.stored) {
       const state = await held.newestState(source, mapOptions);
       if (state !== null) return isSince050(state);
     }

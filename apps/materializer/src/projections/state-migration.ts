@@ -19,6 +19,9 @@ import { Replay, silently, type ReplayParts } from '../partition/starting/replay
 import type { StartRequest } from '../partition/starting/start-sources.js';
 import type { LocatedStart } from '../partition/starting/start-records.js';
 
+/** The note that says which code has made a map's states. */
+const CODE_NOTE = 'code';
+
 export interface StateMigrationOptions {
   readonly host: PartitionHost;
   /** The new version. */
@@ -70,6 +73,20 @@ export class StateMigration {
     return this.options.turns.take(async () => {
       const old = request.cancelled ? null : await this.earlierAt(start, request);
       return old && migratedView({ ...this.options, fromVersion: this.from.version, old, start }, request);
+    });
+  }
+
+  /** Returns the new version's view with the states of the earlier one's best snapshot, and with what that knows of an external log. */
+  latest(request: StartRequest): Promise<MapView | null> {
+    return this.options.turns.take(async () => {
+      const { view: old } = (await this.replay().sources.best({}, silently(request))) ?? {};
+      if (old === undefined) return null;
+      const view = await migratedView(
+        { ...this.options, fromVersion: this.from.version, old, start: startOf(old) },
+        request,
+      );
+      for (const [name, note] of old.notes) if (name !== CODE_NOTE) view?.notes.set(name, note);
+      return view;
     });
   }
 

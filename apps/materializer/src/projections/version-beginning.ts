@@ -189,7 +189,7 @@ export class VersionBeginning implements Beginning {
     const predecessors = this.predecessorsAmong(versions);
     for (const { offset } of own) if (await history.logHas(offset + 1)) return null;
     const hasSnapshots = own.some((each) => each.hasSnapshots);
-    if (last?.stage === 'final' || (!mayForget(this.definition) && !definition.isDraft && hasSnapshots)) {
+    if (last?.stage === 'final' || (!mayForget(this.definition) && hasSnapshots)) {
       const later = predecessors.map(viewVersionOf).find((version) => version > definition.version);
       if (later !== undefined) throw this.replacedBy(later);
       return null;
@@ -219,15 +219,15 @@ export class VersionBeginning implements Beginning {
 
   /** Returns the ids of the version that was served last. @throws a `versionRejection` if this one is not needed any more */
   protected predecessorsAmong(versions: readonly HeldVersion[]): string[] {
-    const { id: ownId, name, version, isDraft } = this.definition;
+    const { id: ownId, name, version } = this.definition;
     const isLater = (id: string): boolean => viewNameOf(id) === this.name && viewVersionOf(id) > version;
     const hasSuccessor = [...this.options.views.keys()].some(isLater);
-    if (hasSuccessor && !isDraft && versions.some(({ id, hasSnapshots }) => hasSnapshots && isLater(id)))
+    if (hasSuccessor && versions.some(({ id, hasSnapshots }) => hasSnapshots && isLater(id)))
       throw versionRejection(`version ${version} has given way to a later one`);
     const isOther = (id: string): boolean =>
       viewVersionOf(id) < version ||
       // Aggregates of one version differ in their names, and the shapes of one aggregate only in their ids.
-      (!isDraft && (isLater(id) ? !hasSuccessor : id !== ownId && id.startsWith(`${name}@`)));
+      (isLater(id) ? !hasSuccessor : id !== ownId && id.startsWith(`${name}@`));
     const ids = [...new Set(versions.map(({ id }) => id))].filter(isOther);
     const newest = Math.max(...ids.map(viewVersionOf));
     return ids.filter((id) => viewVersionOf(id) === newest);

@@ -122,3 +122,21 @@ export const dormantReportsOf = (
       return { group: place.group, state: 'halted', offset: snapshotOffsets[0], snapshotOffsets, bytes: 0 } as const;
     }),
   }));
+
+/** Returns reports that keep the logs of these partitions from being trimmed. `described` has the partitions by the id of their topic. */
+export const awaitedReportsOf = (
+  sources: readonly SnapshotSource[],
+  described: ReadonlyMap<string, readonly PartitionDescription[]>,
+): ViewReport[] =>
+  Array.from(
+    Map.groupBy(sources, ({ view }) => view),
+    ([name, own]) => ({
+      name,
+      copies: own.flatMap(({ topicId, partition }) => {
+        const place = described.get(topicId)?.at(partition);
+        return place
+          ? ({ group: place.group, state: 'building', offset: NO_OFFSET, snapshotOffsets: [], bytes: 0 } as const)
+          : [];
+      }),
+    }),
+  );

@@ -226,6 +226,8 @@ export class StreamBeginning extends VersionBeginning {
     const end = asOffset(firstOffset - 1);
     if (firstOffset > below) throw BEGINS_LATER;
     if (end <= after) return null;
+    const whole = stream.recomputes ? await this.inherited(search.history, search.wanted, search.request) : null;
+    if (whole !== null) return whole;
     const found = await this.snapshotOf(await this.heldOf(from, 'most'), end, search.request);
     if (found === null) return this.recomputed(start, from, search);
     const { view: old, version: fromVersion } = found;

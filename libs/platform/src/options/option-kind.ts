@@ -6,6 +6,7 @@ import {
   REGION_PATTERN,
   formatByteSize,
   formatDurationMs,
+  RELEASES_TOPIC,
   isReservedName,
   isViewLimit,
   topicNameProblem,
@@ -256,9 +257,9 @@ export const hosts: OptionKind<readonly string[]> = list(
 
 const RESERVED = 'is a name that is kept for the system';
 
-/** An option that named a topic of the system would let another Kafka or a client stand in for it, or read it. */
+/** An option that named the topic of releases would let another Kafka or a client stand in for it, or read it. */
 const usersName = (name: string): string | Rejection => {
-  if (isReservedName(name)) return new Rejection(RESERVED);
+  if (name === RELEASES_TOPIC) return new Rejection(RESERVED);
   return TOPIC_NAME_PATTERN.test(name) ? name : REJECTED;
 };
 

@@ -7,8 +7,6 @@ import type { Project } from './projects.js';
 import { resolutionOptions, type Importer } from './resolution.js';
 
 export interface Compilation extends CompiledModule {
-  /** The source, and those of the project's settings that give it another meaning than it has without a config. */
-  readonly meaning: string;
   /** The specifiers that the code imports or requires by a literal. */
   readonly specifiers: readonly string[];
 }
@@ -32,7 +30,7 @@ export class Compiler {
   compile({ path, project, isEsm }: Importer, source: string, hasCode: (specifier: string) => boolean): Compilation {
     if (path.endsWith('.json')) {
       const code = `module.exports = JSON.parse(${JSON.stringify(source)});`;
-      return { code, map: null, isEsm, meaning: source, specifiers: [] };
+      return { code, map: null, isEsm, specifiers: [] };
     }
     const { ts } = this;
     const settings = this.settingsOf(path, source, project);
@@ -68,7 +66,6 @@ export class Compiler {
       code: output.code.replace(/^#!/, '//'),
       map: output.map,
       isEsm,
-      meaning: source + Object.entries(settings).join() + (settings.emitDecoratorMetadata ? needsTypes : ''),
       specifiers: this.specifiersOf(output),
     };
   }

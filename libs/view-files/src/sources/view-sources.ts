@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { readFileSync, realpathSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, resolve } from 'node:path';
@@ -81,16 +80,6 @@ export class ViewSources implements ViewCode {
   importsOf(path: string): Map<string, ImportTarget> {
     for (const specifier of this.compiled(path).specifiers) if (!isSupplied(specifier)) this.resolve(specifier, path);
     return new Map([...this.byPath.get(path)!.targets].flatMap(([name, target]) => (target ? [[name, target]] : [])));
-  }
-
-  /** A hash that changes with the meaning of any of the files. */
-  editionOf(files: Iterable<{ readonly path: string }>): string {
-    const hash = createHash('sha256');
-    for (const { path } of files) {
-      const { meaning } = this.compiled(path);
-      hash.update(`${meaning.length}:${meaning}`);
-    }
-    return hash.digest('hex').slice(0, 8);
   }
 
   forgetTypes(): void {

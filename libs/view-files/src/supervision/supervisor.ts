@@ -20,6 +20,8 @@ export interface SupervisedNode {
 
 export interface SupervisedCode {
   readonly views: readonly ViewBoundary[];
+  /** The views of a release that is being built. Their calls are stopped and remembered, but the release reports their faults. */
+  readonly staged?: readonly ViewBoundary[];
   /** The declared topics, whose `postgres.where` is remembered as a view is. */
   readonly topics?: ReadonlyMap<string, DeclaredTopic>;
   /** A hash of the files of `--views`; null if the application has registered the code, whose changes cannot be told. */
@@ -95,7 +97,7 @@ export class Supervisor {
       const boundary = filterBoundaryOf(declared);
       return boundary === null ? [] : { id: boundary.title, boundary };
     });
-    const views = [...this.code.views, ...filters];
+    const views = [...this.code.views, ...(this.code.staged ?? []), ...filters];
     const { dataDir, viewTimeMax } = this.node.options;
     if (views.length === 0) return undefined;
     return { file: join(dataDir, STOPPED_CALLS_FILE), code: [hash, viewTimeMax, VERSION].join(), views };

@@ -29,8 +29,7 @@ export const wrongView = (name: string, problem: string): TidelineError =>
  * view's rows.
  * @throws TidelineError `bad-option`
  */
-export const resultDefinitionOf = (view: ViewStep, edition = ''): ProjectionDefinition =>
-  new ResultDefinition(view, edition);
+export const resultDefinitionOf = (view: ViewStep): ProjectionDefinition => new ResultDefinition(view);
 
 /** Checks what the compiler does not, since a view's file is loaded without type checking. @throws TidelineError `bad-option` */
 export const checkView = (view: ViewStep): void => {

@@ -99,7 +99,8 @@ type Read = (key: Buffer) => string | null;
 
 export class PartialAggregates extends ProjectionDefinition {
   override readonly name: string;
-  override readonly isDraft: boolean;
+  /** Partial aggregates of different shapes cannot be merged. */
+  readonly shape: string;
   override readonly code: readonly unknown[];
   override readonly untyped: UntypedRule;
   override readonly firstStep: ProjectionDefinition['firstStep'];
@@ -112,14 +113,12 @@ export class PartialAggregates extends ProjectionDefinition {
   /** The topic's declaration if it has the option `at`, and otherwise null. */
   private readonly timedTopic: DeclaredTopic | null;
 
-  constructor(step: AggregateStep, of: { readonly view: ViewStep; readonly number: number; readonly edition: string }) {
+  constructor(step: AggregateStep, of: { readonly view: ViewStep; readonly number: number }) {
     const { name, version, onError = 'dead-letter', from, [DECLARED_AT]: place = null } = of.view.options;
     const { topic, type, declared } = eventsOf(step)!;
     const grouping = new Grouping(step);
-    super(
-      emptyView({ name, version, onError, ...(from && { from }), topic, [DECLARED_AT]: place }, type),
-      shapeIdOf(grouping, type) + of.edition,
-    );
+    super(emptyView({ name, version, onError, ...(from && { from }), topic, [DECLARED_AT]: place }, type));
+    this.shape = shapeIdOf(grouping, type);
     this.name = `__tideline.${name}.${version}.${of.number}`;
     this.untyped = untypedRuleOf(declared);
     this.owner = of.view;
@@ -131,7 +130,6 @@ export class PartialAggregates extends ProjectionDefinition {
     this.firstStep = hasFirstRule ? this.stepByFirstRule.bind(this) : null;
     this.firstGrouping = new FirstGrouping(step);
     this.keepsValues = grouping.calls.some(keepsValues);
-    this.isDraft = of.edition !== '';
     const { fields, window, aggregates } = step;
     const inputs = Object.values(aggregates).flatMap(functionsOf);
     this.timedTopic = declared?.at === undefined ? null : declared;
@@ -144,6 +142,15 @@ export class PartialAggregates extends ProjectionDefinition {
       ...codeOfUpgrade(declared),
       ...(this.timedTopic === null ? [] : [this.timedTopic.at]),
     ];
+  }
+
+  override get id(): string {
+    return `${super.id}-${this.shape}`;
+  }
+
+  override standInFor(version: number): ProjectionDefinition {
+    const name = this.name.replace(/\.\d+(\.\d+)$/, `.${version}$1`);
+    return Object.assign(super.standInFor(version), { name });
   }
 
   /** An event may change several entries, so they are all given to `deferred`. */

@@ -30,14 +30,11 @@ export class DerivedDefinition {
   readonly result: ProjectionDefinition;
   readonly name: string;
   readonly version: number;
-  /** Name and version, and the edition if there is one. */
+  /** Name and version. */
   readonly id: string;
 
-  constructor(
-    readonly step: ViewStep,
-    edition = '',
-  ) {
-    this.result = resultDefinitionOf(step, edition);
+  constructor(readonly step: ViewStep) {
+    this.result = resultDefinitionOf(step);
     this.name = this.result.name;
     this.version = this.result.version;
     this.id = this.result.id;
@@ -46,10 +43,10 @@ export class DerivedDefinition {
 
 export type ViewDefinition = ProjectionDefinition | DerivedDefinition;
 
-/** For `edition`, see ProjectionDefinition. @throws TidelineError `bad-option` */
-export const viewDefinitionOf = (view: ViewDeclaration, edition = ''): ViewDefinition => {
-  if (isStream(view)) return new StreamDefinition(view.stream, edition);
-  return isDerivedView(view) ? new DerivedDefinition(view.step, edition) : new ProjectionDefinition(view, edition);
+/** @throws TidelineError `bad-option` */
+export const viewDefinitionOf = (view: ViewDeclaration): ViewDefinition => {
+  if (isStream(view)) return new StreamDefinition(view.stream);
+  return isDerivedView(view) ? new DerivedDefinition(view.step) : new ProjectionDefinition(view);
 };
 
 /** Returns all steps in the chain of a derived view or a stream, and none for a projection. */
@@ -86,12 +83,11 @@ export const withImplied = (given: readonly ViewDefinition[]): ViewDefinition[] 
   };
   for (const definition of given) if (definition instanceof StreamDefinition) addStream(definition);
   for (const definition of all) {
-    const { edition } = definition instanceof DerivedDefinition ? definition.result : definition;
     for (const step of chainOf(definition)) {
-      if (step.kind === 'events' && step.writtenBy) addStream(new StreamDefinition(step.writtenBy, edition));
+      if (step.kind === 'events' && step.writtenBy) addStream(new StreamDefinition(step.writtenBy));
       const table = step.kind === 'lookup' ? rowStepsOf(step.other).first : null;
       if (table?.kind === 'view' && !all.some((each) => each instanceof DerivedDefinition && each.step === table))
-        all.push(new DerivedDefinition(table, edition));
+        all.push(new DerivedDefinition(table));
     }
   }
   return all;
@@ -189,7 +185,7 @@ export class DerivedPlan {
       throw wrongView(name, `view ${view.options.name} is partitioned, and cannot feed another view`);
     if (this.visited.has(view)) return;
     this.visited.add(view);
-    this.parts.push(this.views.definitionOf(view, this.definition));
+    this.parts.push(this.views.definitionOf(view));
     const seen = new Set<ChainStep>();
     const visit = (given: ChainStep): void => {
       const step = this.resolved(given);
@@ -333,19 +329,17 @@ export class PlannedViews {
     return (declared?.onError ?? this.topics.get(topic)?.onError) === 'halt';
   }
 
-  /** A view that is not registered takes the edition of the first view that reads it. */
-  definitionOf(view: ViewStep, reader: DerivedDefinition): DerivedDefinition {
+  definitionOf(view: ViewStep): DerivedDefinition {
     const known = this.definitions.get(view);
     if (known === undefined && view.options.publishTo !== undefined)
       throw wrongView(view.options.name, 'it has publishTo, and must be registered itself');
-    return known ?? this.admit(new DerivedDefinition(view, reader.result.edition));
+    return known ?? this.admit(new DerivedDefinition(view));
   }
 
   partialsOf(step: AggregateStep, view: ViewStep): PartialAggregates {
     const ofView = this.partials.get(view) ?? new Map<AggregateStep, PartialAggregates>();
     this.partials.set(view, ofView);
-    const { edition } = this.definitions.get(view)!.result;
-    const partials = ofView.get(step) ?? new PartialAggregates(step, { view, number: ofView.size, edition });
+    const partials = ofView.get(step) ?? new PartialAggregates(step, { view, number: ofView.size });
     partials.onError = this.onErrorOf(view);
     ofView.set(step, partials);
     return partials;

@@ -86,8 +86,8 @@ export class ResultDefinition extends ProjectionDefinition {
   private readonly dates: RowDates;
 
   /** @throws TidelineError `bad-option` */
-  constructor(view: ViewStep, edition: string) {
-    super(emptyView({ ...view.options, topic: 'none' }), edition);
+  constructor(view: ViewStep) {
+    super(emptyView({ ...view.options, topic: 'none' }));
     this.dates = new RowDates(view);
   }
 

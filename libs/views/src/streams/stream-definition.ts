@@ -75,13 +75,12 @@ export class StreamDefinition extends ProjectionDefinition {
   readonly timedTopic: DeclaredTopic | null;
   /** The declarations of the source and the written topics, as far as the stream was given them. */
   readonly declaredTopics: readonly DeclaredTopic[];
+  /** Whether this version computes its first states from the log, if that is whole. Otherwise it takes those of the version before. */
+  recomputes = false;
   private readonly openTable: FoldStep['openTable'];
 
-  /** `stream` has passed `checkStream`. For `edition`, see ProjectionDefinition. @throws TidelineError `bad-option` */
-  constructor(
-    readonly stream: StreamStep,
-    edition = '',
-  ) {
+  /** `stream` has passed `checkStream`. @throws TidelineError `bad-option` */
+  constructor(readonly stream: StreamStep) {
     const { name, version, from, onError = 'dead-letter', type, lateTo, [DECLARED_AT]: place = null } = stream.options;
     const steps = stepsUpTo(stream.input);
     const source = steps[0] as EventsStep;
@@ -96,7 +95,7 @@ export class StreamDefinition extends ProjectionDefinition {
       [DECLARED_AT]: place,
     };
     // The sides of a join have different types.
-    super(emptyView(options, steps.some(({ kind }) => kind === 'either') ? undefined : source.type), edition);
+    super(emptyView(options, steps.some(({ kind }) => kind === 'either') ? undefined : source.type));
     this.untyped = untypedRuleOf(source.declared);
     this.target = nameOfTopic(stream.target);
     this.lateTo = lateTo === undefined ? null : nameOfTopic(lateTo);

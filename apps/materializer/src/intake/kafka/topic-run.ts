@@ -142,7 +142,7 @@ export class TopicRun {
     const first = lanes.length;
     const writers = state.lanes.slice(first).map((_, i) => intakeWriterOf(first + i));
     for (const target of await IntakeTarget.readAll(parts, topic, writers)) {
-      const lane = new Lane(lanes.length, state.lanes[lanes.length], target, parts.declared.byName.get(topic.name));
+      const lane = new Lane(lanes.length, state.lanes[lanes.length], target, parts.declared.prepared.get(topic.name));
       lanes.push(lane);
       const { partition, next, term } = lane;
       const resumed = { term, findings, heardAtMs: heardAt };
@@ -150,7 +150,7 @@ export class TopicRun {
       this.tails.add(
         tail.subscribe({
           next: (chunk) => {
-            const gap = parts.declared.byName.get(topic.name)?.kind === 'events' ? gapIn(lane, chunk) : null;
+            const gap = parts.declared.prepared.get(topic.name)?.kind === 'events' ? gapIn(lane, chunk) : null;
             if (gap !== null) return this.stop(gap);
             try {
               lane.receive(chunk);
@@ -168,7 +168,7 @@ export class TopicRun {
   private async pass({ isUrgent }: Pass): Promise<void> {
     const { lanes, state } = this;
     const { clock, scheduler } = this.parts;
-    const declared = this.parts.declared.byName.get(this.topic.name);
+    const declared = this.parts.declared.prepared.get(this.topic.name);
     if (declared?.delayMs !== lanes[0].declared?.delayMs || declared?.at !== lanes[0].declared?.at)
       throw new TidelineError('not-ready', "the topic's delayMs or at has changed");
     const due = await this.ask();

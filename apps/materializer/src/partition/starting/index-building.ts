@@ -11,19 +11,19 @@ export const declareIndexes = (content: IndexedTable, declared: DeclaredTopic | 
 };
 
 /**
- * Builds the indexes of `by` while the partition applies its log and answers other reads. A topic has those of its declaration, which
- * changes under `--watch`.
+ * Builds the indexes of `by` while the partition applies its log and answers other reads. A topic has those of its declaration, and
+ * builds those of a staged declaration beside them.
  */
 export const buildIndexesOf = (partition: HostedPartition, host: BuildingHost): void => {
   const { content, subscriptions } = partition;
   let isRunning = false;
   const build = (): void => {
-    if (isRunning || content.fields?.isBuilding !== true) return;
+    if (isRunning || (content.fields?.isBuilding !== true && content.staged?.fields?.isBuilding !== true)) return;
     isRunning = true;
     host.share.run((left) => {
       isRunning = false;
       if (partition.isClosed) return;
-      repeatWithin(left, () => content.fields?.buildStep() === true);
+      repeatWithin(left, () => content.fields?.buildStep() === true || content.staged?.fields?.buildStep() === true);
       host.memory.check();
       build();
     });
@@ -36,4 +36,11 @@ export const buildIndexesOf = (partition: HostedPartition, host: BuildingHost): 
     build();
   });
   subscriptions.add(declarations);
+  const staged = host.declared.building.subscribe((topics) => {
+    const declared = topics?.get(partition.target.topic);
+    if (declared === undefined) content.unstage();
+    else content.stage(indexesOfTopic(declared), rowReaderOf(declared));
+    build();
+  });
+  subscriptions.add(staged);
 };

@@ -1,0 +1,60 @@
+import { TidelineError, viewNameOf } from '#kernel';
+import type { TidelineOptions } from '#platform';
+import type { HostedCode } from '#view-files';
+import { PlannedViews, firstTopicOf, type DeclaredTopic, type ProjectionDefinition } from '#views';
+import { versionsByName } from './projections/projection-versions.js';
+import { assertAgreement } from './topic-creation.js';
+
+export interface PlannedCode {
+  readonly views: PlannedViews;
+  readonly topics: ReadonlyMap<string, DeclaredTopic>;
+  /** A hash of the application's files; null if the application has registered views in code, whose changes cannot be told. */
+  readonly hash: string | null;
+}
+
+export const projectionsOf = ({ projections, hidden }: PlannedViews): ProjectionDefinition[] => [
+  ...projections,
+  ...hidden,
+];
+
+/** Returns the first topic of each view that has a name of its own. */
+export const firstTopicsOf = ({ projections, derived }: PlannedViews): Map<string, string> =>
+  new Map([
+    ...projections.map(({ name, topic }) => [name, topic] as const),
+    ...Array.from(derived, ([name, [plan]]) => [name, firstTopicOf(plan)] as const),
+  ]);
+
+/**
+ * Checks the views against each other, the topics and the options. `running` has the versions that this host runs.
+ * @throws TidelineError `bad-option`
+ */
+export const plannedViewsOf = (
+  { definitions, versions }: Pick<HostedCode, 'definitions' | 'versions'>,
+  topics: ReadonlyMap<string, DeclaredTopic>,
+  { options, running = [] }: { readonly options: TidelineOptions; readonly running?: readonly ProjectionDefinition[] },
+): PlannedViews => {
+  assertAgreement(topics, options);
+  const planned = new PlannedViews(definitions, topics);
+  versionsByName(planned.projections);
+  for (const name of firstTopicsOf(planned).keys()) {
+    if (topics.has(name) || options.topics.some((topic) => topic.name === name))
+      throw new TidelineError('bad-option', `view ${name}: topic ${name} has a map view of that name`);
+  }
+  for (const definition of projectionsOf(planned)) {
+    const { start, before } = versions[viewNameOf(definition.id)] ?? {};
+    if (start === 'carried') carryOver(definition, definition.standInFor(before), running);
+  }
+  return planned;
+};
+
+/** The events up to the start record are applied by the earlier version's own code, as long as the host has that. */
+const carryOver = (
+  definition: ProjectionDefinition,
+  standIn: ProjectionDefinition,
+  running: readonly ProjectionDefinition[],
+): void => {
+  const earlier = running.find(({ id }) => id === standIn.id);
+  // Each version would otherwise keep the code of all versions before it.
+  if (earlier?.migration?.keepsStates === true) earlier.carryOver(earlier.standInFor(earlier.migration.from.version));
+  definition.carryOver(earlier ?? standIn);
+};

@@ -1,0 +1,310 @@
+import { toTidelineError, viewNameOf } from '#kernel';
+import type { LogPorts } from '#command-log';
+import type { Platform } from '#platform';
+import { CodeHost, DONE, tryStream, type HostedCode, type Progress, type Supervisor } from '#view-files';
+import {
+  StreamDefinition,
+  followedTopicOf,
+  isLasting,
+  joinedDeclarations,
+  type AssignedVersions,
+  type Declarations,
+  type DeclaredTopics,
+  type PlannedViews,
+  type ProjectionDefinition,
+  type ViewBoundary,
+} from '#views';
+import { isOpen } from './partition/hosted-view.js';
+import { firstTopicsOf, plannedViewsOf, projectionsOf, type PlannedCode } from './planned-code.js';
+import {
+  joinedProgress,
+  progressOfDerived,
+  progressOfIndexes,
+  progressOfProjection,
+  skipsFault,
+  skipsOf,
+} from './release-progress.js';
+import type { TopicCreation } from './topic-creation.js';
+import type { ViewHost } from './view-host.js';
+
+/** A fault counts once it has lasted this long. The new version may, for example, meet a bad event a moment before the serving one does. */
+const FAULT_MS_MIN = 1_000;
+const DRAIN_MS = 1_000;
+
+export interface ViewCodeHostParts {
+  readonly platform: Platform;
+  readonly log: LogPorts['log'];
+  readonly host: ViewHost;
+  readonly declared: DeclaredTopics;
+  readonly supervisor: Supervisor;
+  readonly creation: TopicCreation | null;
+  /** The views and topics that the application has registered in code. */
+  readonly others: Declarations;
+}
+
+interface PreparedCode extends PlannedCode {
+  /** Set when its build was given up for lack of memory. */
+  memoryFault: string | null;
+  /** The faults of its changed streams, once they have been tried. */
+  streamFaults: 'untried' | 'trying' | readonly string[];
+}
+
+const isStream = (definition: ProjectionDefinition): definition is StreamDefinition =>
+  definition instanceof StreamDefinition;
+
+/** Returns each view's kind and first topic, by which gateways find its hosts. */
+const placesOf = (views: PlannedViews): Map<string, string> =>
+  new Map(
+    Array.from(firstTopicsOf(views), ([name, topic]) => [
+      name,
+      `${views.derived.get(name)?.[0].isPartitioned} ${topic}`,
+    ]),
+  );
+
+/** Changes the views of a running host. Those of a release are built beside the serving ones, except for streams, which would write. */
+export class ViewCodeHost extends CodeHost {
+  private next: PreparedCode | null = null;
+  /** The ids of the versions and plans that the last change has brought. */
+  private changed = new Set<string>();
+  private faultSinceMs: number | null = null;
+  private hasBegun = false;
+
+  constructor(
+    private readonly parts: ViewCodeHostParts,
+    private serving: PlannedCode,
+  ) {
+    super(parts.declared);
+  }
+
+  override awaitRelease(whyBehind: () => string | null): void {
+    super.awaitRelease(whyBehind);
+    this.parts.host.hosted.whyBehind = whyBehind;
+  }
+
+  override begin(): void {
+    const { host, creation } = this.parts;
+    if (this.hasBegun) return;
+    this.hasBegun = true;
+    if (!host.hosted.isSending) {
+      host.hosted.isSending = true;
+      host.changeProjections([], this.serving.views);
+    }
+    host.intake?.start();
+    host.outlets?.start();
+    creation?.start();
+  }
+
+  override prepare(code: HostedCode): void {
+    const { platform, host, others, creation } = this.parts;
+    const declarations = joinedDeclarations(others, code);
+    const topics = this.topicsOf(declarations);
+    const running = host.projected.views.map(({ definitions }) => definitions[0]);
+    const views = plannedViewsOf({ ...declarations, versions: code.versions }, topics, {
+      options: platform.options,
+      running,
+    });
+    const hash = others.definitions.length + others.topics.length === 0 ? code.codeHash : null;
+    this.next = { views, topics, hash, memoryFault: null, streamFaults: 'untried' };
+    this.faultSinceMs = null;
+    this.declared.staged.next(topics);
+    creation?.hurry();
+  }
+
+  /** Returns the reasons why the next views cannot follow the serving ones. The hosts would find some of them only after the switch. */
+  private misfitsOf({ views }: PlannedCode): string[] {
+    const places = placesOf(this.serving.views);
+    const moved = [...placesOf(views)].filter(([name, place]) => (places.get(name) ?? place) !== place);
+    const running = projectionsOf(this.serving.views);
+    const ofStates = projectionsOf(views).flatMap((definition) => {
+      const { id, name, migration } = definition;
+      const earlier = running.filter((each) => viewNameOf(each.id) === viewNameOf(id));
+      if (earlier.length === 0 || earlier.some((each) => each.id === id)) return [];
+      if (migration?.keepsStates === true && !earlier.some((each) => each.id === migration.from.id))
+        return `view ${viewNameOf(id)} cannot keep its states, since it has other aggregates or windows. Pass --forget ${viewNameOf(id)}, or give it another name`;
+      const problem =
+        isStream(definition) &&
+        isStream(earlier[0]) &&
+        !definition.recomputes &&
+        definition.takeOver(earlier[0].version, earlier[0]);
+      return typeof problem === 'string'
+        ? `view ${name} ${problem.replace(/: give it migrate.*/, '. Raise its version, and give it a migrate from the present one')}`
+        : [];
+    });
+    return [
+      ...moved.map(
+        ([name]) => `view ${name} has another kind, first topic or value of partitioned. Give it another name`,
+      ),
+      ...ofStates,
+    ];
+  }
+
+  override async topicsProgress(): Promise<Progress> {
+    const { log, creation, host } = this.parts;
+    const { topics } = this.next!;
+    const missing = [...topics.keys()].filter((name) => !log.topics.some((topic) => topic.name === name));
+    const obstacles = missing.filter((name) => creation?.obstacleOf(name) !== undefined);
+    const faults = [
+      ...this.misfitsOf(this.next!),
+      ...obstacles.map((name) => `topic ${name} is not created: ${creation!.obstacleOf(name)}`),
+    ];
+    if (faults.length > 0 || missing.length > 0)
+      return { faults, waits: missing.map((name) => `topic ${name} is being created`) };
+    const followed = [...topics].filter(
+      ([name, declared]) => followedTopicOf(declared) !== null && declared !== this.declared.byName.get(name),
+    );
+    try {
+      await host.streams.upstream.drain(
+        followed.map(([name]) => name),
+        DRAIN_MS,
+      );
+      return DONE;
+    } catch (thrown) {
+      const error = toTidelineError(thrown);
+      return isLasting(error) ? { faults: [error.message], waits: [] } : { faults: [], waits: [error.message] };
+    }
+  }
+
+  override build(): void {
+    const { host } = this.parts;
+    const next = this.next!;
+    super.build();
+    host.projected.stage(projectionsOf(next.views).filter((each) => !isStream(each)));
+    host.derived.stage(next.views);
+    this.supervise(next.views.boundaries);
+    host.memory.giveWay = (reason) => {
+      if (host.projected.staged.length + host.derived.staged.size + this.stagedIndexes().length === 0) return false;
+      next.memoryFault = `the changed views and indexes do not fit beside the serving ones: ${reason}`;
+      this.unstage();
+      return true;
+    };
+  }
+
+  private stagedIndexes(): Progress[] {
+    return [...this.parts.host.hosted.values()].flatMap(({ name, partitions }) => {
+      const indexes = partitions.filter(isOpen).flatMap(({ content }) => content.staged?.fields ?? []);
+      return indexes.length === 0 ? [] : progressOfIndexes(name, indexes);
+    });
+  }
+
+  override buildProgress({ allowsSkips }: { readonly allowsSkips: boolean }): Progress {
+    const { projected, derived } = this.parts.host;
+    const next = this.next!;
+    if (next.memoryFault !== null) return { faults: [next.memoryFault], waits: [] };
+    const before = skipsOf(projected.views, derived.byName.values());
+    const skipping = [...skipsOf(projected.staged, derived.staged.values())].flatMap(([name, skips]) => {
+      const count = before.get(name)?.count ?? 0;
+      return skips.count > count && !allowsSkips ? skipsFault(name, skips, count) : [];
+    });
+    if (next.streamFaults === 'untried') void this.tryStreams(next, allowsSkips);
+    const { streamFaults } = next;
+    return this.lasting([
+      ...projected.staged.map(progressOfProjection),
+      ...Array.from(derived.staged.values(), (versions) => progressOfDerived(versions, this.nowMs)),
+      ...this.stagedIndexes(),
+      { faults: skipping, waits: [] },
+      typeof streamFaults === 'string'
+        ? { faults: [], waits: ['the streams are being tried'] }
+        : { faults: streamFaults, waits: [] },
+    ]);
+  }
+
+  private async tryStreams(next: PreparedCode, allowsSkips: boolean): Promise<void> {
+    next.streamFaults = 'trying';
+    const running = this.serving.views.projections.filter(isStream);
+    const faults: string[] = [];
+    for (const stream of next.views.projections.filter(isStream)) {
+      const earlier = running.find(({ name }) => name === stream.name);
+      const skips = earlier?.id === stream.id ? null : await tryStream(this.parts.log, stream, earlier);
+      if (skips !== null && (skips.halts || !allowsSkips)) faults.push(skipsFault(stream.name, skips, skips.before));
+    }
+    next.streamFaults = faults;
+  }
+
+  private lasting(all: readonly Progress[]): Progress {
+    const progress = joinedProgress(all);
+    this.faultSinceMs = progress.faults.length === 0 ? null : (this.faultSinceMs ?? this.nowMs);
+    const isNew = this.faultSinceMs !== null && this.nowMs - this.faultSinceMs < FAULT_MS_MIN;
+    return isNew ? { faults: [], waits: [...progress.waits, 'a fault is being checked'] } : progress;
+  }
+
+  private get nowMs(): number {
+    return this.parts.platform.machine.clock.monotonicMs();
+  }
+
+  override serve(): void {
+    const { host } = this.parts;
+    const { views, topics, hash } = this.next!;
+    const before = this.serving.views;
+    const known = new Set(before.boundaries.map(({ id }) => id));
+    this.changed = new Set(views.boundaries.map(({ id }) => id).filter((id) => !known.has(id)));
+    this.serving = { views, topics, hash };
+    this.next = this.faultSinceMs = host.memory.giveWay = null;
+    super.serve();
+    // A stream's earlier version hands it over. After a restart, that version may not run yet.
+    const givers = before.projections.filter(isStream).filter((stream) => {
+      const successors = views.projections.filter(({ name }) => name === stream.name);
+      const isNewest = before.projections.every(
+        ({ name, version }) => name !== stream.name || version <= stream.version,
+      );
+      return (
+        isNewest &&
+        successors.length === 1 &&
+        successors[0].version > stream.version &&
+        successors[0].topic === stream.topic
+      );
+    });
+    host.hosted.isSending = true;
+    host.changeProjections([], views, givers);
+    this.supervise([]);
+    this.begin();
+  }
+
+  override servingProgress(): Progress {
+    const { projected, derived, hosted } = this.parts.host;
+    return this.lasting([
+      ...projected.views.filter(({ definitions }) => this.changed.has(definitions[0].id)).map(progressOfProjection),
+      ...[...derived.byName.values()]
+        .filter(({ plans }) => this.changed.has(plans[0].id))
+        .map((versions) => progressOfDerived(versions, this.nowMs)),
+      ...hosted.indexing.map(({ source, content }) => progressOfIndexes(viewNameOf(source.view), [content.fields!])),
+    ]);
+  }
+
+  override get needsFormerCode(): boolean {
+    return this.parts.host.projected.views.some(({ definitions, older }) => older !== null && isStream(definitions[0]));
+  }
+
+  override discard(): void {
+    this.next = null;
+    this.unstage();
+    super.discard();
+  }
+
+  private unstage(): void {
+    const { host } = this.parts;
+    host.memory.giveWay = null;
+    host.derived.stage({ derived: new Map() });
+    host.projected.stage([]);
+    this.declared.building.next(null);
+    this.supervise([]);
+  }
+
+  override discardVersions(versions: AssignedVersions): void {
+    void this.parts.host.leftovers.discardAbandoned(
+      (view, version) => Object.hasOwn(versions, view) && versions[view].version === version,
+    );
+  }
+
+  /** An unchanged view runs on with the functions of the code that began it, so the boundaries are taken from the running views. */
+  private supervise(next: readonly ViewBoundary[]): void {
+    const { projected, derived } = this.parts.host;
+    const running = [
+      ...projected.views.flatMap(({ definitions }) => definitions),
+      ...[...derived.byName.values()]
+        .flatMap(({ plans }) => plans)
+        .map(({ id, definition }) => ({ id, boundary: definition.result.boundary })),
+    ].map(({ id, boundary }) => ({ id, boundary }));
+    const staged = next.filter(({ id }) => !running.some((each) => each.id === id));
+    this.parts.supervisor.follow({ views: running, staged, topics: this.serving.topics, hash: this.serving.hash });
+  }
+}
