@@ -60,6 +60,7 @@ groups:
         annotations:
           summary: The views of a node are at --memory-max, or its heap is full, so writes to its partitions are refused
 
+      # A view whose code was corrected under its version still answers, so TidelineProblem only warns of that.
       - alert: TidelineViewStopped
         expr: max by (job, view, code) (tideline_view_problems{code!="view-code-changed"}) > 0
         for: 2m

@@ -107,4 +107,4 @@ export const codeChangeText = ({ view: id, partition }: ViewPart, { lateOption }
     ? `view ${viewNameOf(id)} got ${lateOption} after version ${viewVersionOf(id)} had begun in partition ${partition}, so its states stay as they are. ` +
       'The option takes effect only with a higher version'
     : `the code of view ${viewNameOf(id)} has changed under version ${viewVersionOf(id)}, and its earlier results stay as the old code made them. ` +
-      'If the same events give other results now, raise its version';
+      'Raise its version';

@@ -180,6 +180,10 @@ export const Projection = object(
       integer,
       "Present if it lacks the topic's earlier events: the log time from which it has them all",
     ),
+    code: described(
+      array(object({ id: string, print: string })),
+      'Present for the views of --views that count events: hashes of their code, which a dry run compares. Their form may change',
+    ),
     derived: described(
       derived,
       'Present for a derived view: its sources, each with the committed records that the view lacks',

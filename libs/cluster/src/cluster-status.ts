@@ -30,6 +30,7 @@ import { splitStatuses } from './splits.js';
 import { streamHandovers } from './stream-handovers.js';
 import { predecessorsOf } from './takeover.js';
 import { handoversOf } from './view-handover.js';
+import { differingCodeProblems } from './code-differences.js';
 import { viewProblems } from './view-problems.js';
 
 const SERVING: readonly ViewCopy['state'][] = ['ready', 'archiving'];
@@ -136,6 +137,7 @@ export const clusterStatus = ({
       ...reportedProblems(beats),
       ...unsentProblems({ metadata, beats }),
       ...viewProblems(metadata, reported),
+      ...differingCodeProblems(reports.settledCode(members)),
       ...fullDiskProblems(metadata, beats),
       ...clockProblems(beats, nowMs),
       ...heldLogProblems(metadata, needs),

@@ -1,7 +1,8 @@
 import { NO_NODE, NO_OFFSET, viewNameOf, type Clock, type GroupId, type NodeId } from '#kernel';
 import type { Configuration } from '#raft';
 import type { ReplicaNode } from '#replica';
-import type { Beat, LogCopy, ViewCopy } from '#wire';
+import type { Beat, LogCopy, ServedCode, ViewCopy } from '#wire';
+import { CodeAges } from './code-differences.js';
 import { DerivedHandovers } from './derived-handover.js';
 import type { Members } from './metadata.js';
 import { DiskTrend } from './room.js';
@@ -36,6 +37,8 @@ interface LastBeat {
   /** The time since which no beat has been missed. */
   readonly steadySinceMs: number;
   readonly disk: DiskTrend | null;
+  /** Absent until the first beat of the node's lease. */
+  readonly code?: CodeAges;
 }
 
 /**
@@ -55,13 +58,17 @@ export class Reports {
   renew(beat: Beat): void {
     const nowMs = this.clock.monotonicMs();
     const sample = { free: beat.disk.free, atMs: nowMs };
-    const { atMs = -PAUSE_MS, steadySinceMs = nowMs, disk = null } = this.last.get(beat.directory) ?? {};
+    const { atMs = -PAUSE_MS, steadySinceMs = nowMs, disk = null, code: earlier } = this.last.get(beat.directory) ?? {};
     disk?.note(sample);
+    // A node that was down may need a moment to take the present release.
+    const code = (nowMs - atMs < PAUSE_MS && earlier) || new CodeAges();
+    code.note(beat.servedCode ?? [], nowMs);
     this.last.set(beat.directory, {
       beat,
       atMs: nowMs,
       steadySinceMs: nowMs - atMs < PAUSE_MS ? steadySinceMs : nowMs,
       disk: disk ?? new DiskTrend(sample),
+      code,
     });
   }
 
@@ -90,6 +97,12 @@ export class Reports {
       if (beat !== null && state !== 'gone' && !this.isAway(directory)) beats.set(id, beat);
     }
     return beats;
+  }
+
+  /** The code that each node has served for some seconds. A silent node may have taken a release since its last beat, and is left out. */
+  settledCode({ nodes }: Members): ReadonlyMap<NodeId, readonly ServedCode[]> {
+    const heard = [...nodes.values()].filter(({ directory, state }) => state !== 'gone' && !this.isSilent(directory));
+    return new Map(heard.map(({ id, directory }) => [id, this.last.get(directory)?.code?.settled ?? []]));
   }
 
   /** The time of the node's last beat, or of this leader's start. */

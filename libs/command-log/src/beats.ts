@@ -6,6 +6,7 @@ import type {
   IntakeStatus,
   LogCopy,
   NodeProblem,
+  ServedCode,
   OutletStatus,
   SplitObstacle,
   ViewReport,
@@ -35,6 +36,8 @@ export interface ViewCopies {
   viewCopies(): readonly ViewReport[];
   /** The names of the registered projections and derived views. */
   readonly viewNames?: readonly string[];
+  /** The code by which the host answers and validates now. */
+  readonly servedCode?: readonly ServedCode[];
   derivedCopies?(): readonly DerivedReport[];
   splitObstacles?(): readonly SplitObstacle[];
   /** The bytes of all views, with derived ones and those that are being built. */
@@ -140,7 +143,7 @@ export class Beats {
     const wrongClock = clocks?.wrongClock ?? null;
     const metadataOffset = logs?.metadataOffset ?? NO_OFFSET;
     const splitObstacles = this.views?.splitObstacles?.() ?? [];
-    const { viewBytes = 0, viewBytesMax, viewNames } = this.views ?? {};
+    const { viewBytes = 0, viewBytesMax, viewNames, servedCode = [] } = this.views ?? {};
     const derivedViews = this.views
       ?.derivedCopies?.()
       .map((view) => ({ ...view, obstacle: view.obstacle.slice(0, DETAIL_CHARS_MAX) }));
@@ -154,6 +157,7 @@ export class Beats {
       ...identity,
       problems,
       ...(viewNames !== undefined && { viewNames }),
+      ...(servedCode.length > 0 && { servedCode }),
       ...(derivedViews !== undefined && { derivedViews }),
       ...(this.declared && { checkedTopics: this.declared.checkedNames, constraints: this.declared.constraintNames }),
       ...(intakes.length > 0 && { intakes }),

@@ -2,9 +2,12 @@ import { birthOf, isErrorCode, layoutOf, ownerOfPartials, type Layout, type Rete
 import {
   PlannedViews,
   StreamDefinition,
+  codeChangeOf,
+  comparablePrintOf,
   mayForget,
   remedyForForgetting,
   remedyForGoingBack,
+  type CodePrint,
   type DerivedPlan,
   type ProjectionDefinition,
   type ProjectionDescription,
@@ -41,6 +44,8 @@ export interface ViewStep {
     | 'new version'
     | 'lower version'
     | 'rebuilt'
+    | 'changed code'
+    | 'corrected code'
     | 'will be rejected'
     | 'may be rejected'
     | 'not checked';
@@ -76,6 +81,34 @@ const streamFinding = (stream: StreamDefinition, served: ViewDescription, planne
   return typeof problem === 'string' ? rejected(hasEntries(served), `it ${problem}`) : null;
 };
 
+/** Compares the code of a version with what the nodes run, and with what has made its states. Nodes of 0.6.0 describe neither. */
+const codeFinding = (
+  declared: ProjectionDefinition | DerivedPlan,
+  served: ProjectionDescription,
+): Required<Finding> | null => {
+  const counting = 'definition' in declared ? declared.sources.flatMap(({ partials }) => partials ?? []) : [declared];
+  const changed = counting.find((definition) => {
+    const print = comparablePrintOf(definition);
+    const known = served.code?.filter(({ id }) => id === definition.id) ?? [];
+    const differs = (each: { readonly print: string }): boolean =>
+      codeChangeOf(JSON.parse(each.print) as CodePrint, print!) === 'code';
+    return print !== undefined && known.length > 0 && known.every(differs);
+  });
+  if (changed === undefined) return null;
+  // The manual's remedy for a halt and for skipped events is corrected code under the same version.
+  if (served.halted.length > 0 || served.deadLetters > 0)
+    return {
+      action: 'corrected code',
+      note: 'the view has failed at events, so this passes as a correction. The status will report view-code-changed until you raise the version',
+    };
+  const owner = ownerOfPartials(changed.id);
+  const raised = owner === null ? 'its version' : `the version of view ${owner.view}`;
+  return {
+    action: 'changed code',
+    note: `its functions, something that they use, or the way in which its topic is read has changed, and its earlier results would stay as the old code made them. Raise ${raised}`,
+  };
+};
+
 /** Compares declared views with the served ones. It forecasts what the hosts decide in version-beginning.ts and stream-beginning.ts. */
 class ViewForecast {
   private served: Promise<readonly ViewDescription[]> | null = null;
@@ -99,6 +132,8 @@ class ViewForecast {
       const projection = served.projection!;
       if (!isServing(projection)) return { view, from, to, ...afterRejection(declared, projection) };
       from = projection.version;
+      const ofCode = codeFinding(declared, projection);
+      if (ofCode !== null && (to === from || to === projection.building?.version)) return { view, from, to, ...ofCode };
       if (to === projection.building?.version) return null;
       let finding: Finding | null = null;
       if ('definition' in declared) finding = await this.aggregatesFinding(declared, served);
@@ -107,6 +142,7 @@ class ViewForecast {
           declared instanceof StreamDefinition
             ? streamFinding(declared, served, this.planned)
             : await this.logFinding(declared, from, served);
+      if (finding?.action === undefined) finding = ofCode ?? finding;
       if (to === from && finding === null) return null;
       const action = to === from ? 'rebuilt' : to > from ? 'new version' : 'lower version';
       return { view, action, from, to, note: null, ...finding };

@@ -42,7 +42,14 @@ const joined = (one: ProjectionDescription, other: ProjectionDescription): Proje
   ...(one.stream && other.stream && { stream: mergeStreamFigures(one.stream, other.stream) }),
   missedOutcomes: one.missedOutcomes || other.missedOutcomes,
   ...latestSince([one, other]),
+  ...joinedCode([one, other]),
 });
+
+/** The hosts run different code during a deployment. */
+export const joinedCode = (parts: readonly ProjectionDescription[]): Pick<ProjectionDescription, 'code'> => {
+  const all = new Map(parts.flatMap(({ code = [] }) => code).map((each) => [each.id + each.print, each]));
+  return all.size === 0 ? {} : { code: [...all.values()] };
+};
 
 /** A view has every event only from the time at which the last of its parts began. */
 export const latestSince = (parts: readonly ProjectionDescription[]): Pick<ProjectionDescription, 'eventsSince'> => {

@@ -9,11 +9,19 @@ export interface ServedView {
   read<T>(request: ReadRequest, answer: (partition: ReadablePartition) => T): Promise<T>;
   /** Whether this host has the partition and can answer as well as any other. */
   isReady(partition: number): boolean;
+  /** The version that answers; null if none does. A map view has no versions. */
+  readonly servedVersion?: ServedVersion | null;
   /** Returns null if no version is served. */
   stats(): ViewStats | null;
   gauges(clock: Clock): PartitionStats[];
   /** A map view has no code, and no report. `places` restricts the figures to these partitions. */
   report?(places?: readonly PartitionPlace[]): ViewStatus;
+}
+
+export interface ServedVersion {
+  readonly version: number;
+  /** What `codePrintOf` takes for it. */
+  readonly declaration: object;
 }
 
 export interface ReadRequest {

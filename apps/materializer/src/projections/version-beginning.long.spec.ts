@@ -493,7 +493,7 @@ describe('migrate', () => {
   });
 });
 
-test('changed code under the same version is a problem until the next start, and is logged at each', async () => {
+test('changed code that is registered without a key is a problem until the next start, and is logged at each', async () => {
   const world = await trimmedUnder(totals(1));
   const changed = totals(1, { ttlMs: 1_000_000 });
   const codes = () => world.hosts.one.views.hosted.problems.map(({ code }) => code);
@@ -505,7 +505,7 @@ test('changed code under the same version is a problem until the next start, and
   await world.restart('one', changed);
   expect([codes(), world.hosts.one.views.hosted.named('totals').partitions[0]!.codeChange]).toMatchObject([
     [],
-    { isNew: false },
+    { isReported: false },
   ]);
 });
 

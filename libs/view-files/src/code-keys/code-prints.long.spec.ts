@@ -104,6 +104,7 @@ describe('a release is harmless for a view', () => {
     ['with a new field in a topic of a package', `import { t } from 'p'; ${A}`, { 'node_modules/p/index.js': `exports.t = { name: 't', kind: 'events', settings: {}, events: { paid: { '~standard': { version: 1, vendor: 'v§', validate: (value) => ({ value }) } } }, [Symbol.for('tideline.topic')]: true };` }],
     ['with another version and other indexes', T + folded('n', `version: §, «from: 'latest'¦by: [['n']], indexes: { big: (s) => 'x' }»`)],
     ['without its migrate', `${T} «const old = fold(t, { name: 'a', version: 1, initial: 0, on: () => 1 });¦» ${folded('n', 'version: 2, «migrate: { from: old, state: (s) => s }¦»')}`],
+    ['without an option that its factory passes on', `${T} const of = (options) => fold(t, { name: 'a', initial: 0, on: () => 1, ...options }); export const a = of({ version: 1, «from: 'latest'¦» });`],
     ['with another layout', T + folded(`«Number('1')¦(Number(\n"1", /* one */\n))»`)],
     ['under the name of an old version', `${T} @View({ topic: t, name: 'a', version: 1 }) export class Of«¦V1» { @Apply() on() { return 1; } }`],
     ['if a function moves to another file', `«const feeOf = (n) => n;¦import { feeOf } from './fee';» ${T} ${folded('feeOf(n)')}`, { 'fee.ts': 'export const feeOf = (n) => n;' }],

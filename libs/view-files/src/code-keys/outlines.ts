@@ -41,6 +41,7 @@ export interface StatementNames {
 
 const STATELESS_OPTIONS =
   /^(name|version|topic|by|indexes|sorted|migrate|from|onError|archive|dates|pairsMax|partitioned|publishTo|lateTo)$/;
+const PASSED_OPTIONS = /^(migrate\b|by: \[|from: ['"](retained|latest)['"])/;
 const READING_OPTIONS = /^(upgrade|at)$/;
 /** Stands for the name that the statement declares, so that `totals` may become `totalsV1`. */
 const OWN_NAME = '#';
@@ -106,6 +107,9 @@ class Outliner {
     if (/^(fold|events|table)$/.test(ours) || (endsChain && method === 'to')) this.skipped.add(first);
     if (ours === 'fold' || ours === 'View' || endsChain) skipOptions((name) => STATELESS_OPTIONS.test(name));
     if (endsChain) noteName(method, (optionOf('name') as typescript.PropertyAssignment).initializer);
+    // A factory of views gets their options, beside others that may decide the states.
+    if (isAtTop && optionOf('version') !== undefined)
+      for (const option of options) if (PASSED_OPTIONS.test(option.getText())) this.skipped.add(option);
     if (ours === 'topic') {
       skipOptions((name) => !READING_OPTIONS.test(name));
       noteName('topic', first);

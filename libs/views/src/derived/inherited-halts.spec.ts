@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { z } from 'zod';
 import { asLogTime, asOffset } from '#kernel';
-import { codeHashOf } from '../projection/code-hash.js';
+import { hashOfTexts } from '../projection/function-texts.js';
 import { fold } from '../projection/fold.js';
 import { topic } from '../topics/topic.js';
 import { count, sum } from './aggregate-calls.js';
@@ -76,8 +76,8 @@ test('projections, streams and aggregates of events inherit the halt, and keep t
   const [halting, earlier] = [definitionsOf('halt'), definitionsOf('dead-letter')];
   expect(halting.map(({ onError }) => onError)).toEqual(['halt', 'halt', 'halt']);
   expect(earlier.map(({ onError }) => onError)).toEqual(['dead-letter', 'dead-letter', 'dead-letter']);
-  expect(halting.map((each) => [each.id, codeHashOf(each)])).toEqual(
-    earlier.map((each) => [each.id, codeHashOf(each)]),
+  expect(halting.map((each) => [each.id, hashOfTexts(each.code)])).toEqual(
+    earlier.map((each) => [each.id, hashOfTexts(each.code)]),
   );
 });
 

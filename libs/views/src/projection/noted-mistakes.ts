@@ -1,6 +1,6 @@
 import type { MapView } from '#maps';
 import type { Mistake, MistakeKind } from '../boundary/boundary.js';
-import { codeHashOf } from './code-hash.js';
+import { hashOfTexts } from './function-texts.js';
 import type { ProjectionDefinition } from './definition.js';
 
 /** A state that JSON has changed stays after a restart, so the note `mistake` keeps its report, for as long as the code is the same. */
@@ -17,7 +17,7 @@ export const noteMistake = ({ notes }: MapView, definition: ProjectionDefinition
   const kind = mistakes.size === 0 || notes.has(NOTE) ? undefined : LASTING.find((each) => mistakes.has(each));
   if (kind === undefined) return;
   const { message, place = null } = mistakes.get(kind)!;
-  const note: MistakeNote = { kind, message, place, hash: codeHashOf(definition) };
+  const note: MistakeNote = { kind, message, place, hash: hashOfTexts(definition.code) };
   notes.set(NOTE, Buffer.from(JSON.stringify(note)));
 };
 
@@ -25,6 +25,6 @@ export const recallMistake = ({ notes }: MapView, definition: ProjectionDefiniti
   if (!notes.has(NOTE)) return;
   const { kind, hash, ...mistake } = JSON.parse(notes.get(NOTE)!.toString()) as MistakeNote;
   const { mistakes } = definition.boundary;
-  if (hash !== codeHashOf(definition)) notes.delete(NOTE);
+  if (hash !== hashOfTexts(definition.code)) notes.delete(NOTE);
   else if (!mistakes.has(kind)) mistakes.set(kind, { ...mistake, key: null });
 };

@@ -74,6 +74,8 @@ export class Projection {
   overruled: Overruling | null = null;
   /** No batch after this offset is applied. */
   lastOffsetMax = Infinity;
+  /** Called once, when the view's code has first handled an event or a timer without a failure. */
+  onFirstApplied: (() => void) | null = null;
   protected readonly cursor = new RecordCursor();
   /** The batch at one of whose records the cursor has paused. Parsing a large batch up to there again could use up every turn. */
   private paused: { readonly batches: Buffer; readonly at: number } | null = null;
@@ -327,7 +329,14 @@ export class Projection {
       ? definition.firstStep!(event, read)
       : definition.step(event, read, deferred);
     if (lacked !== null) this.map.externalRecords?.lackedState?.(lacked, logTime, step.effect === 'put');
-    return this.store(step, offset, logTime);
+    const failure = this.store(step, offset, logTime);
+    if (failure === null) this.noteApplied();
+    return failure;
+  }
+
+  protected noteApplied(): void {
+    this.onFirstApplied?.();
+    this.onFirstApplied = null;
   }
 
   /** Gives the step its effect, as that of the record at `offset`. Returns the step's failure, or null. */

@@ -6,7 +6,7 @@ import { encodeBatch, stampBatch } from '#wire';
 import { Overrun } from '../boundary/boundary.js';
 import { PlannedViews, count, events, sum, table, testViews, topic, topicsOf, viewDefinitionOf } from '../index.js';
 import type { Events, ViewDeclaration } from '../index.js';
-import { codeHashOf } from '../projection/code-hash.js';
+import { hashOfTexts } from '../projection/function-texts.js';
 import { projectionMapOptions } from '../projection/indexed-table.js';
 import { StreamDefinition } from './stream-definition.js';
 import { StreamGraph } from './stream-graph.js';
@@ -118,7 +118,7 @@ test('a derived view without a window gets the time of at, which is a part of it
   expect(views.rows(months)).toEqual({ '2025-12': { month: '2025-12', n: 1 }, '2026-01': { month: '2026-01', n: 1 } });
   expect(views.deadLetters(months)).toHaveLength(1);
   const hashOf = (declared: typeof taps) =>
-    codeHashOf(new PlannedViews([viewDefinitionOf(monthsOf(declared))]).hidden[0]);
+    hashOfTexts(new PlannedViews([viewDefinitionOf(monthsOf(declared))]).hidden[0].code);
   expect(hashOf(taps)).not.toBe(hashOf(tapsWith((value) => value.at * 1000)));
 });
 
@@ -212,7 +212,8 @@ test("at gets the schema's output and the record, with their types", () => {
 });
 
 test('at is a part of the code, and a view that would miss it is refused', () => {
-  const hashOf = (at: (value: Tap) => number) => codeHashOf(new StreamDefinition(toOut(events(tapsWith(at))).stream));
+  const hashOf = (at: (value: Tap) => number) =>
+    hashOfTexts(new StreamDefinition(toOut(events(tapsWith(at))).stream).code);
   expect(hashOf((value) => value.at)).not.toBe(hashOf((value) => value.at * 1000));
   const declare =
     (...views: Parameters<typeof viewDefinitionOf>[0][]) =>

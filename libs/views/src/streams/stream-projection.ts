@@ -303,6 +303,7 @@ export class StreamProjection extends Projection implements FoldTime {
     if (this.halt === null) {
       if ('ttlMs' in step && step.ttlMs !== null) step = { ...step, ttlMs: step.ttlMs + time - map.logTime };
       this.store(step, offset, map.logTime);
+      this.noteApplied();
       const place = clock === null ? this.outbox.nextPlace('timer', time, offset) : this.nextPlace();
       this.send(outcome, place, { key, offset, sendTime: clock?.sendAt(time) ?? time });
     }
@@ -358,6 +359,7 @@ export class StreamProjection extends Projection implements FoldTime {
     }
     const failure = this.store(outcome.step, offset, logTime);
     if (failure !== null) return failure;
+    this.noteApplied();
     const cause = {
       key: event.keyBytes,
       offset,

@@ -1,7 +1,7 @@
 import { keepsValues, type Input } from '../derived/aggregates.js';
 import { Grouping, type Contribution } from '../derived/grouping.js';
 import { formOf, functionsOf, type AggregateStep } from '../derived/steps.js';
-import { codeHashOf } from '../projection/code-hash.js';
+import { hashOfTexts } from '../projection/function-texts.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import type { Column } from './stream-columns.js';
 
@@ -33,7 +33,7 @@ export class Summaries {
     return calls.map((call, i) => ({
       name: names[i],
       kind: [call.kind + (call.limit ?? ''), ...formOf(call)].join('-'),
-      code: codeHashOf({ code: functionsOf(call) }),
+      code: hashOfTexts(functionsOf(call)),
     }));
   }
 

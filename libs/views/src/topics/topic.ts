@@ -35,7 +35,7 @@ interface EventTimeOption<Value, Type> {
    *
    * - If it throws or returns no time, each of those views skips and lists the event. Times before 1970 or after 9999 are refused in that way.
    *   So are numbers from 1e8 to below 1e11, which look like seconds. For a time between 1970 and March 1973, return a `Date`.
-   * - Its text is part of the code of those views, so raise their versions when you add or change it.
+   * - It is part of the code of those views, so raise their versions when you add or change it.
    * - Declare it on the first topic of a chain. A topic between a stream and a state may only repeat the `at` of that stream's source, and only
    *   if it gets unchanged values: through `filter`, `keyBy`, `deduplicate` or `lateTo`.
    */

@@ -191,6 +191,12 @@ export type DerivedReport = Decoded<typeof derivedReport>;
 
 const derivedViews = optionalField(LEVEL_OF.derivedCopies, 'derivedViews', list(derivedReport));
 
+/** A view or a declared topic, and a hash that is the same on all hosts which serve it by the same code. */
+const codeReport = message({ kind: choice('view', 'topic'), name: text, hash: text });
+export type ServedCode = Decoded<typeof codeReport>;
+
+const servedCode = optionalField(LEVEL_OF.codePrints, 'servedCode', list(codeReport));
+
 const beat = joined(
   joined(nodeReport, nodeLimits),
   joined(
@@ -199,7 +205,10 @@ const beat = joined(
       optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)),
       joined(
         viewTotals,
-        joined(isStopping, joined(constraints, joined(intakes, joined(outlets, joined(published, derivedViews))))),
+        joined(
+          isStopping,
+          joined(constraints, joined(intakes, joined(outlets, joined(published, joined(derivedViews, servedCode))))),
+        ),
       ),
     ),
   ),

@@ -230,7 +230,9 @@ const withStart = joined(
   /** The log time from which the served version has every event. It is absent if the version has the topic's whole history. */
   optionalField(LEVEL_OF.startRecords, 'eventsSince', logTime),
 );
-const projection = joined(withStart, optionalField(LEVEL_OF.streams, 'stream', stream));
+/** The `CodePrint`s of the open versions in JSON, each with the id of its version. Views that are registered in code have none. */
+const code = optionalField(LEVEL_OF.codePrints, 'code', list(message({ id: text, print: text })));
+const projection = joined(joined(withStart, optionalField(LEVEL_OF.streams, 'stream', stream)), code);
 export type ProjectionMessage = Decoded<typeof projection>;
 
 export const projections = list(projection);

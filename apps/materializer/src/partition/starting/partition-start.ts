@@ -356,7 +356,7 @@ export class PartitionStart {
     const ofQueries = served?.content.fields?.haltReason ?? served?.content.readRow.failure ?? null;
     if (ofQueries !== null) return { code: 'view-stalled', detail: `${sources.name} refuses queries: ${ofQueries}` };
     const change = served?.codeChange;
-    return change?.isNew ? { code: 'view-code-changed', detail: codeChangeText(this.source, change) } : null;
+    return change?.isReported ? { code: 'view-code-changed', detail: codeChangeText(this.source, change) } : null;
   }
 
   /** The problems of the snapshots and of the archive, which leave the view's answers as they are. */
