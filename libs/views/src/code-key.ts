@@ -6,13 +6,21 @@ import { StreamDefinition } from './streams/stream-definition.js';
  * Stands for everything that decides the results of a declaration's functions. A node uses a stored view or index only if its key is
  * the same as when it was stored.
  *
- * `parts` has a hash for each ingredient, under a phrase that completes "… has changed", such as `its code` or `the environment variable
- * RATE`. If the ingredients cannot be listed, `whyNone` has a sentence such as `its code uses node:fs`, and nothing is stored. Either way,
+ * `parts` has a hash for each ingredient, under a phrase that completes "… has changed", such as `its code` or `the package
+ * dayjs`. If the ingredients cannot be listed, `whyNone` has a sentence such as `its code uses node:fs`, and nothing is stored. Either way,
  * `print` has what is the same in all processes with this code.
  */
-export type CodeKey = ({ readonly parts: Readonly<Record<string, string>> } | { readonly whyNone: string }) & {
-  readonly print?: CodePrint;
-};
+export type CodeKey = (
+  | { readonly parts: Readonly<Record<string, string>>; readonly variables?: CodeVariables }
+  | { readonly whyNone: string }) & { readonly print?: CodePrint };
+
+/** The variables of the environment that the code has read. They are no `parts`, since each call of a function may read a further one. */
+export interface CodeVariables {
+  /** Returns a hash of each variable that was read so far, and of each of the `further` ones, by its name. */
+  hashes(further: readonly string[]): Record<string, string>;
+  /** Returns a phrase that completes "… has changed" for one of those names. */
+  describe(name: string): string;
+}
 
 const keys = new WeakMap<object, CodeKey>();
 

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { partitionKeyOf } from '#command-log';
 import { LEVEL_OF, NO_OFFSET, THIS_PROGRAM, partitionOf, revealed, toTidelineError } from '#kernel';
 import { DeclaredTopics, count, max, noteCodeKey, sum, table, topic, viewDefinitionOf } from '#views';
-import type { AnyDerivedView, DeclaredTopic, DerivedDefinition } from '#views';
+import type { AnyDerivedView, CodeVariables, DeclaredTopic, DerivedDefinition } from '#views';
 import { encodeBatch, type RecordInput } from '#wire';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { cleanups } from '../../../../libs/kernel/src/testing/index.js';
@@ -429,6 +429,31 @@ describe('the indexes of a topic', () => {
     await node.start([], changed);
     expect(new Set(node.said)).toEqual(new Set([`orders: built, because ${why}`]));
     expect(node.items.filter((item) => item.includes('new'))).toHaveLength(10);
+  });
+});
+
+describe('a variable of the environment that only an earlier process has read', () => {
+  /** Starts a process with this rate, whose code has read the variables in `read`. */
+  const startWith = (node: Node, rate: string, read: string[]): Promise<Node> => {
+    const variables: CodeVariables = {
+      hashes: (further) => Object.fromEntries([...read, ...further].map((name) => [name, name === 'RATE' ? rate : ''])),
+      describe: (name) => `the environment variable ${name}`,
+    };
+    const view = totalBy();
+    const orders = ordersWith('none');
+    for (const each of [view.step, orders]) noteCodeKey(each, { parts: {}, variables });
+    return node.start([view], orders);
+  };
+
+  test('still counts for a view and for indexes that were resumed and stored again', async () => {
+    const node = await startWith(new Node(), '16', ['RATE']);
+    await (await node.append(range(10).map((n) => recordOf(n)))).stop();
+    await startWith(node, '16', ['OTHER']);
+    expect(new Set(node.said)).toEqual(new Set([`total: ${RESUMED}`, `orders: ${RESUMED}`]));
+    await (await node.append(range(10, 10).map((n) => recordOf(n)))).stop();
+    await startWith(node, '17', []);
+    const built = 'built, because the environment variable RATE has changed';
+    expect(new Set(node.said)).toEqual(new Set([`total: ${built}`, `orders: ${built}`]));
   });
 });
 

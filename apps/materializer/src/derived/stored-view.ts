@@ -1,9 +1,15 @@
 import { createHash } from 'node:crypto';
 import { toTidelineError } from '#kernel';
 import { FrozenState } from '#maps';
-import { chainOf, codeKeyOf, type Dataflow, type Work } from '#views';
+import { chainOf, codeKeyOf, type CodeVariables, type Dataflow, type Work } from '#views';
 import type { PartitionHost } from '../partition/hosted-partition.js';
-import { CACHE_IS_OFF, isWorthResuming, type ViewCache } from '../partition/starting/view-cache.js';
+import {
+  CACHE_IS_OFF,
+  isWorthResuming,
+  storedKeyOf,
+  type CacheKey,
+  type ViewCache,
+} from '../partition/starting/view-cache.js';
 import { fileOfView, type CacheHead, type SourcePosition } from '../snapshots/cache-folder.js';
 import { SnapshotPace } from '../snapshots/snapshot-pace.js';
 import { InPlaceReader } from './in-place-reader.js';
@@ -29,26 +35,28 @@ export interface StorableView {
 }
 
 /** Returns the key of the view's file, or why the view cannot have one. */
-const keyOf = (
-  { id, dataflow: { plan, layout }, feeds }: StorableView,
-  cache: ViewCache,
-): CacheHead['key'] | string => {
+const keyOf = ({ id, dataflow: { plan, layout }, feeds }: StorableView, cache: ViewCache): CacheKey | string => {
   if (layout.isImpure === true) return 'one of its functions is not pure';
   if (feeds.some(({ isExternal }) => isExternal)) return 'it reads a topic of another Kafka';
   if (plan.sources.some(({ partials }) => partials !== null)) return 'it aggregates events';
   if (!feeds.every((feed) => feed instanceof InPlaceReader))
     return 'a source is a stream, is partly on other nodes, or has keys outside their partitions';
   const parts: Record<string, string> = {};
+  const variables: CodeVariables[] = [];
   // The key of an exported view also covers the views that its chain refers to as objects.
   const covered = new Set(plan.parts.flatMap((part) => (codeKeyOf(part.step) === null ? [] : [...chainOf(part)])));
   for (const { step, name } of plan.parts) {
     const code = codeKeyOf(step);
     if (!covered.has(step)) return `no file of --views exports view ${name}`;
     if (code !== null && 'whyNone' in code) return code.whyNone;
+    if (code?.variables !== undefined) variables.push(code.variables);
     for (const [part, hash] of Object.entries(code?.parts ?? {}))
       parts[step === plan.definition.step ? part : `in view ${name}, which it reads, ${part}`] = hash;
   }
-  return cache.keyOf({ ...parts, 'a source, or its partitions,': createHash('sha256').update(id).digest('hex') });
+  return cache.keyOf(
+    { ...parts, 'a source, or its partitions,': createHash('sha256').update(id).digest('hex') },
+    variables,
+  );
 };
 
 /**
@@ -69,7 +77,9 @@ export class StoredView {
   private resuming: { readonly head: CacheHead; isRead: boolean } | null = null;
   private readonly name: string;
   /** Null if the view is never stored. */
-  private readonly storing: { readonly cache: ViewCache; readonly key: CacheHead['key'] } | null = null;
+  private readonly storing: { readonly cache: ViewCache; readonly key: CacheKey } | null = null;
+  /** The head of the file that the view has begun with. */
+  private readonly resumed: CacheHead | undefined;
   private isWanted = false;
   /** The monotonic time from which a further write keeps to REWRITTEN_BYTES_PER_MS. */
   private restedAtMs = -Infinity;
@@ -90,6 +100,7 @@ export class StoredView {
     if (isDistrusted || typeof key === 'string') cache?.folder.remove(this.name);
     const head = whyBuilt ?? (typeof key === 'string' ? key : cache!.find(this.name, key));
     this.whyBuilt = typeof head === 'string' ? head : null;
+    this.resumed = typeof head === 'string' ? undefined : head;
     if (typeof head !== 'string') void this.read(head, cache!);
   }
 
@@ -207,7 +218,7 @@ export class StoredView {
     cache.hold(state);
     const applied = (): number => readers.reduce((sum, { input }) => sum + input.offset, 0);
     const pace = new SnapshotPace({ ...this.host, applied, hurries: () => cache.isStopping });
-    const head = { key, positions, rows, bytes };
+    const head = { ...storedKeyOf(key, this.resumed), positions, rows, bytes };
     this.frozen = null;
     void cache.write({ name, subject, head, state, pace, isWanted: () => !view.isClosed }).then(() => this.endWrite());
   }

@@ -24,6 +24,8 @@ export interface SourcePosition extends SnapshotSource {
 export interface CacheHead {
   /** A hash of each thing that decides the state beside its sources' entries, under a phrase that completes "… has changed". */
   readonly key: Readonly<Record<string, string>>;
+  /** A hash of each variable of the environment that the code had read, by its name. */
+  readonly variables?: Readonly<Record<string, string>>;
   readonly positions: readonly SourcePosition[];
   /** The entries of those partitions, and the memory of the state. */
   readonly rows: number;

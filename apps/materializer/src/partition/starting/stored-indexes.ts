@@ -4,14 +4,17 @@
  */
 import { FrozenState } from '#maps';
 import type { SnapshotSource } from '#snapshots';
-import { codeKeyOf, type IndexedTable, type ProjectionDefinition } from '#views';
+import { codeKeyOf, type CodeKey, type IndexedTable, type ProjectionDefinition } from '#views';
 import { fileOfIndexes, type CacheHead, type SourcePosition } from '../../snapshots/cache-folder.js';
 import type { SnapshotPace } from '../../snapshots/snapshot-pace.js';
 import type { HostedPartition, PartitionHost } from '../hosted-partition.js';
-import { CACHE_IS_OFF, type ViewCache } from './view-cache.js';
+import { CACHE_IS_OFF, storedKeyOf, type CacheKey, type ViewCache } from './view-cache.js';
 
 /** A partition with fewer rows gets no snapshot for the sake of its indexes. */
 const QUICKLY_INDEXED_ROWS = 1000;
+
+/** The head of the file that each partition's indexes have begun with. */
+const resumedHeads = new WeakMap<IndexedTable, CacheHead>();
 
 type IndexHost = Pick<PartitionHost, 'cache' | 'declared' | 'events' | 'memory'>;
 
@@ -33,12 +36,15 @@ const keyOf = (
   { source, content, definition }: IndexedPartition,
   cache: ViewCache,
   { declared }: IndexHost,
-): CacheHead['key'] | string => {
+): CacheKey | string => {
   const list = JSON.stringify([definition?.indexNames, content.fields?.rule.by]);
   const hasCode = content.allIndexes.some(({ rule }) => rule.checks.length > 0);
-  const code = hasCode ? codeKeyOf(definition ?? declared?.byName.get(source.view) ?? {}) : { parts: {} };
+  const code: CodeKey | null = hasCode
+    ? codeKeyOf(definition ?? declared?.byName.get(source.view) ?? {})
+    : { parts: {} };
   if (code === null) return 'no file of --views exports its declaration';
-  return 'whyNone' in code ? code.whyNone : cache.keyOf({ 'the list of indexes': list, ...code.parts });
+  if ('whyNone' in code) return code.whyNone;
+  return cache.keyOf({ 'the list of indexes': list, ...code.parts }, code.variables ? [code.variables] : []);
 };
 
 const positionOf = ({ source, content: { map } }: IndexedPartition): SourcePosition => {
@@ -82,6 +88,7 @@ const read = async (
     return 'the snapshot is not the one that its file was written with';
   // A build can halt at the limit, and say so.
   if (memory.bytes + head.bytes > memory.bytesAt('indexBuilds')) return 'its file does not fit into --memory';
+  resumedHeads.set(content, head);
   const failure = await cache.folder.read(name, content.restoreIndexes(), start);
   if (failure !== null || content.allIndexes.every((indexes) => indexes.probe())) return failure;
   cache.folder.remove(name);
@@ -89,7 +96,7 @@ const read = async (
 };
 
 /** Returns the key under which the partition's indexes can be stored now, or null. */
-const storableKeyOf = (hosted: HostedPartition, host: IndexHost): CacheHead['key'] | null => {
+const storableKeyOf = (hosted: HostedPartition, host: IndexHost): CacheKey | null => {
   const { allIndexes, readRow, map } = hosted.content;
   if (host.cache?.takesWrites !== true || allIndexes.length === 0 || map.entries === 0) return null;
   if (readRow.hasStopped === true || allIndexes.some(({ whyUnstorable }) => whyUnstorable !== null)) return null;
@@ -122,7 +129,12 @@ export const freezeIndexes = (hosted: HostedPartition, host: IndexHost): FrozenI
   cache.folder.remove(name);
   const key = storableKeyOf(hosted, host);
   if (key === null) return null;
-  const head = { key, positions: [positionOf(indexedOf(hosted))], rows: view.entries, bytes: view.indexMemory.bytes };
+  const head = {
+    ...storedKeyOf(key, resumedHeads.get(content)),
+    positions: [positionOf(indexedOf(hosted))],
+    rows: view.entries,
+    bytes: view.indexMemory.bytes,
+  };
   const state = new FrozenState();
   content.freezeIndexes(state);
   cache.hold(state);

@@ -1,6 +1,7 @@
 import { LEVEL_OF, THIS_PROGRAM, toTidelineError, type Offset } from '#kernel';
 import { Unstorable, type FrozenState } from '#maps';
 import type { SnapshotSource } from '#snapshots';
+import type { CodeVariables } from '#views';
 import { Subject } from 'rxjs';
 import type { Account } from '../../memory/accounts.js';
 import { fileOfIndexes, type CacheFolder, type CacheHead, type SourcePosition } from '../../snapshots/cache-folder.js';
@@ -18,6 +19,28 @@ export const CACHE_IS_OFF = 'the option view-cache is off';
 /** Whether a state that lacks this many records is brought up to date sooner than a new one is built. */
 export const isWorthResuming = (records: number, rows: number): boolean =>
   records <= Math.max(FEW_CHANGES, rows / BUILT_ROWS_PER_CHANGE);
+
+/** What decides a state beside the entries of its sources. */
+export interface CacheKey {
+  readonly parts: CacheHead['key'];
+  /** Those of each declaration whose functions make the state. */
+  readonly variables: readonly CodeVariables[];
+}
+
+/**
+ * Returns the key as a head has it, for a state that is frozen now. A resumed state also has results of earlier processes, so the variables of
+ * the file that it was `resumed` from still count, even if this process has not read them.
+ */
+export const storedKeyOf = (
+  { parts, variables }: CacheKey,
+  resumed: CacheHead | undefined,
+): Required<Pick<CacheHead, 'key' | 'variables'>> => {
+  const earlier = Object.keys(resumed?.variables ?? {});
+  return {
+    key: parts,
+    variables: Object.fromEntries(variables.flatMap((each) => Object.entries(each.hashes(earlier)))),
+  };
+};
 
 /** A stored view that waits for one of its sources to reach the position at which it goes on. */
 export interface AwaitedPosition {
@@ -43,6 +66,15 @@ export interface ViewCacheOptions {
   /** A hash of all of the application's code at the node's start. */
   readonly release: string;
 }
+
+/** Only the file's variables are compared, since its results cannot depend on one that was first read later. */
+const changeOf = (head: CacheHead, key: CacheKey): string | undefined => {
+  const part = Object.keys({ ...key.parts, ...head.key }).find((each) => key.parts[each] !== head.key[each]);
+  if (part !== undefined) return part;
+  const { variables } = storedKeyOf(key, head);
+  const [name] = Object.entries(head.variables ?? {}).find(([each, hash]) => variables[each] !== hash) ?? [];
+  return name === undefined ? undefined : (key.variables.at(-1)?.describe(name) ?? 'its code');
+};
 
 const idOf = ({ topicId, view, partition }: SnapshotSource): string => `${topicId}/${view}/${partition}`;
 
@@ -81,15 +113,15 @@ export class ViewCache {
   }
 
   /** Adds the parts that every key has. */
-  keyOf(parts: CacheHead['key']): CacheHead['key'] {
-    return { 'the version of Tideline': `${THIS_PROGRAM.version} ${STATE_FORMAT}`, ...parts };
+  keyOf(parts: CacheKey['parts'], variables: CacheKey['variables']): CacheKey {
+    return { parts: { 'the version of Tideline': `${THIS_PROGRAM.version} ${STATE_FORMAT}`, ...parts }, variables };
   }
 
   /** Returns the head of a file that may be read, or else the end of "it is built, because …". A file with another key is removed. */
-  find(name: string, key: CacheHead['key']): CacheHead | string {
+  find(name: string, key: CacheKey): CacheHead | string {
     const head = this.folder.headOf(name);
     if (head === null) return this.folder.whyMissing(name);
-    const changed = Object.keys({ ...key, ...head.key }).find((part) => key[part] !== head.key[part]);
+    const changed = changeOf(head, key);
     if (changed === undefined) return head;
     this.folder.remove(name);
     return `${changed} has changed`;
