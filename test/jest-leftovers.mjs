@@ -11,7 +11,7 @@ const POLL_MS = 10;
 /** With `-i`, Jest's reporter shares the process and sets short timers. One of so many polls finds none of them. */
 const FIRST_POLLS = 30;
 
-/** The globals that fake timers, simulations and specs replace. */
+/** The globals that fake timers, simulations and specs replace. `process.env` is not listed, since loading views replaces it for good. */
 const REPLACEABLE = [
   ...['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'setImmediate', 'Date', 'fetch'].map((name) => [
     globalThis,
@@ -20,7 +20,6 @@ const REPLACEABLE = [
   [Date, 'now'],
   [Math, 'random'],
   [performance, 'now'],
-  [process, 'env'],
 ];
 
 /** The kinds of the sockets, timers and children that kept the process alive before this file. */

@@ -55,7 +55,6 @@ const collect = async (
   loading: Loading,
   onLoaded: () => void,
 ): Promise<Declarations> => {
-  const environment = { ...process.env };
   const views = new Map<ViewDeclaration, ViewDefinition>();
   const exporters = new Map<string, string>();
   const topics = new Set<DeclaredTopic>();
@@ -88,8 +87,8 @@ const collect = async (
     }
   }
   onLoaded();
-  noteCodeKeys({ code, modules: modules.all, views, topics: [...topics], environment });
   modules.keepMapsFor([...topics, ...Array.from(views.values(), holderOf)]);
+  noteCodeKeys({ code, modules: modules.all, views, topics: [...topics] });
   if (views.size > 0 || topics.size > 0) return all();
   throw new TidelineError(
     'bad-option',

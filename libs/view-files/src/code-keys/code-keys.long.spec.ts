@@ -208,29 +208,6 @@ describe('the files that a package reads outside its folder', () => {
   });
 });
 
-describe('a changed variable of the environment changes the key', () => {
-  // prettier-ignore
-  test.each(rows([
-    ['if a function names it', a(`process.env['KEYS_RATE']`)],
-    ['if a pattern names it', `import { env } from 'node:process'; const { KEYS_RATE: R } = env; ${a('R')}`],
-    ['if the code overwrites it', `const R = process.env.KEYS_RATE; process.env.KEYS_RATE = ''; ${a('R')}`],
-    ['if a package names it', `import R from 'p'; ${a('R')}`, { 'node_modules/p/index.js': 'module.exports = process.env.KEYS_RATE;' }],
-  ]))('$name', async ({ views, others }) => {
-    const path = released(views, others).path('views.ts');
-    const before = await keyIn(path);
-    process.env['KEYS_RATE'] = '7';
-    expect(changesOf(before, await keyIn(path))).toEqual(['the environment variable KEYS_RATE']);
-  });
-});
-
-test('any changed variable changes the key if an imported package can read them all', async () => {
-  const others = { 'node_modules/p/index.js': 'exports.get = (name) => process.env[name];' };
-  const path = released(`import { get } from 'p'; ${a(`get('KEYS_RATE')`)}`, others).path('views.ts');
-  const before = await keyIn(path);
-  process.env['KEYS_RATE'] = '7';
-  expect(changesOf(before, await keyIn(path))).toEqual(['the environment, all of which p can read,']);
-});
-
 test('another time zone changes the key', async () => {
   const path = released(a('1')).path('views.ts');
   const [before, zone] = [await keyIn(path), process.env['TZ']];
@@ -275,7 +252,8 @@ describe('a view has no key if its code uses', () => {
     ['Function', a(`new Function('return 1')()`)],
     ['require or import() with a computed name', a('import(row.name)')],
     ['require or import() for ./r', a(`require('./r').R`), { 'r.ts': 'export const R = 1;' }],
-    ['all of process.env', `const { ...all } = process.env; ${a('all.R')}`],
+    ['__dirname', `import { join } from 'node:path'; const R = join(__dirname, 'r'); try { process.loadEnvFile(R); } catch {} ${a('R')}`],
+    ['process.cwd', `${RATES} RATES.LU = process.cwd().length;`],
     ['all of globalThis', a('globalThis[row.name]')],
     ['process.argv', a('process.argv.length')],
     ['import.meta', a('import.meta.url')],

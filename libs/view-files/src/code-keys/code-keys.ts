@@ -11,11 +11,14 @@ import {
 } from '#views';
 import { shown, type ViewCode } from '../view-code.js';
 import type { ViewModule } from '../view-modules.js';
+import { withoutEnvFileLoads } from './env-file-loads.js';
+import { isSchemaPackage } from './environment-reads.js';
 import { Influences, type Influence } from './influences.js';
-import { LinkedCode, isStatement, type Piece } from './linked-code.js';
-import { filesReadBy, mayExtend, packageContentsOf } from './package-contents.js';
 import { notePrintedKeys, type AnalysedCode } from './printed-keys.js';
+import { LinkedCode, type Piece } from './linked-code.js';
+import { filesReadBy, mayExtend, packageContentsOf, type PackageContents } from './package-contents.js';
 import { hashOf } from './statements.js';
+import { UsedVariables } from './used-variables.js';
 
 export interface LoadedCode {
   readonly code: ViewCode;
@@ -23,8 +26,6 @@ export interface LoadedCode {
   readonly modules: readonly ViewModule[];
   readonly views: ReadonlyMap<ViewDeclaration, ViewDefinition>;
   readonly topics: readonly DeclaredTopic[];
-  /** The environment before the modules ran, since they may have changed it. */
-  readonly environment: NodeJS.ProcessEnv;
 }
 
 /** Notes the keys of the exported views and topics, and of the topics that these name. Throws nothing. */
@@ -110,42 +111,36 @@ const keysIn = (
     try {
       const influence = influences.of(roots.get(declaration)!);
       if (influence.problem !== null) return { whyNone: influence.problem };
-      return { parts: { ...partsOf(influence, loaded.environment, extendersOf), ...ofMachine } };
+      const used = withoutEnvFileLoads(influence.pieces, roots.get(declaration)!);
+      const location = used.values().find(({ kind }) => kind === 'location');
+      if (location !== undefined) return { whyNone: location.name };
+      const { parts, variables } = keyFrom(influence, used, extendersOf);
+      return { parts: { ...parts, ...ofMachine }, variables };
     } catch (error) {
       return noKey(error);
     }
   };
 };
 
-/** `extendersOf` returns a package's file, and the other imported files that may have changed that package when they were loaded. */
-const partsOf = (
+/**
+ * `used` has the pieces whose values can reach the declaration. `extendersOf` returns a package's file, and the other imported files that may
+ * have changed that package when they were loaded.
+ */
+const keyFrom = (
   { pieces, hash }: Influence,
-  before: NodeJS.ProcessEnv,
+  used: ReadonlySet<Piece>,
   extendersOf: (file: string) => string[],
-): Record<string, string> => {
+): { parts: Record<string, string>; variables: UsedVariables } => {
   const parts: Record<string, string> = { 'its code': hash };
-  const variables = pieces.flatMap(({ kind, name }) => (kind === 'variable' ? name : []));
-  const forValues = new Set(
-    pieces.flatMap((each) =>
-      isStatement(each) && each.form !== 'effect' ? each.links.flatMap(({ targets }) => targets) : [],
-    ),
-  );
+  const packages: PackageContents[] = [];
   for (const piece of pieces.filter(({ kind }) => kind === 'package')) {
-    const file = piece.name;
-    const contents = packageContentsOf(file);
+    const contents = packageContentsOf(piece.name);
     const part = `the package ${contents.name}`;
-    const extensions = extendersOf(file).map(packageContentsOf);
-    // A bare call of dotenv only sets variables, and those count by their names where they are read.
-    const givesValues = contents.name !== 'dotenv' || forValues.has(piece);
-    if (givesValues) for (const each of [contents, ...extensions]) Object.assign(parts, filesReadBy(each));
+    const extensions = extendersOf(piece.name).map(packageContentsOf);
     parts[part] = hashOf(`${parts[part] ?? ''}${contents.hash} ${extensions.map((each) => each.hash).join()}`);
-    variables.push(...contents.variables);
-    if (contents.readsAnyVariable && givesValues)
-      parts[`the environment, all of which ${contents.name} can read,`] = hashOf(
-        JSON.stringify(Object.entries(process.env).sort()),
-      );
+    if (!used.has(piece)) continue;
+    for (const each of [contents, ...extensions]) Object.assign(parts, filesReadBy(each));
+    if (!isSchemaPackage(piece.name)) packages.push(contents, ...extensions);
   }
-  for (const name of variables)
-    parts[`the environment variable ${name}`] = hashOf(JSON.stringify([before[name], process.env[name]]));
-  return parts;
+  return { parts, variables: new UsedVariables([...used], packages) };
 };

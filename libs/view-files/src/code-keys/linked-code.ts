@@ -4,8 +4,20 @@ import { NO_ARGUMENTS, WRITING_GETTER, type NamePath, type Statement, type Use }
 
 /** Something that code can name. */
 export interface Piece {
-  /** `chance` is a clock or a random number. A `problem` is something that no key can cover, and `plain` is the rest of JavaScript. */
-  readonly kind: 'statement' | 'package' | 'views' | 'variable' | 'chance' | 'problem' | 'plain';
+  /**
+   * `environment` is `process.env` without the name of a variable, `location` is where the files or the process are, and `chance` is a
+   * clock or a random number. A `problem` is something that no key can cover, and `plain` is the rest of JavaScript.
+   */
+  readonly kind:
+    | 'statement'
+    | 'package'
+    | 'views'
+    | 'variable'
+    | 'environment'
+    | 'location'
+    | 'chance'
+    | 'problem'
+    | 'plain';
   /** The file of a statement or of a package, the name of a variable, or a phrase such as `views.ts uses node:fs`. */
   readonly name: string;
   readonly links: readonly Link[];
@@ -31,7 +43,10 @@ const CHANCE_PACKAGES = /^(dayjs|moment(-timezone)?|luxon|date-fns|uuid|nanoid|u
 const OUTSIDE = new RegExp(
   `^(eval|Function|require|module|globalThis|global|process|fetch|WebSocket|EventSource|navigator|localStorage|__dirname|__filename|${LINKS}|${WRITING_GETTER}|path\\.(resolve|relative)|util\\.parseArgs)(\\.|$)`,
 );
-const PLAIN_PROCESS = /^process\.(platform|arch|version|exit|stdout\.write|stderr\.write)(\.|$)/;
+const LOCATION = new RegExp(
+  `^(__dirname|__filename|${LINKS}\\.meta\\.(url|dirname|filename)|process\\.cwd|path\\.(resolve|relative))(\\.|$)`,
+);
+const PLAIN_PROCESS = /^process\.(platform|arch|version|exit|loadEnvFile|stdout\.write|stderr\.write)(\.|$)/;
 
 export const isStatement = (piece: Piece): piece is LinkedStatement => piece.kind === 'statement';
 
@@ -156,6 +171,7 @@ export class LinkedCode {
     if (path.at(-1) === NO_ARGUMENTS) return this.global(file, path.slice(0, -1));
     const text = path.join('.');
     if (text.startsWith('process.env.') && !(path[2] in Object.prototype)) return this.other('variable', path[2]);
+    if (path[0] === 'process' && path[1] === 'env') return this.other('environment', '');
     if (CHANCE.test(text)) return this.other('chance', `${shown(file)} uses ${text}`);
     if (!OUTSIDE.test(text) || PLAIN_PROCESS.test(text)) return this.other('plain', '');
     const what = path
@@ -163,8 +179,8 @@ export class LinkedCode {
       .join('.')
       .replace(`${LINKS}.meta`, 'import.meta')
       .replace(new RegExp(`^(require|${LINKS}\\.import)$`), 'require or import() with a computed name')
-      .replace(/^(process\.env|process|globalThis|global)$/, 'all of $1');
-    return this.other('problem', `${shown(file)} uses ${what}`);
+      .replace(/^(process|globalThis|global)$/, 'all of $1');
+    return this.other(LOCATION.test(text) ? 'location' : 'problem', `${shown(file)} uses ${what}`);
   }
 
   private other(kind: Piece['kind'], name: string): Piece {

@@ -4,32 +4,28 @@ import { sep } from 'node:path';
 import { dependenciesOf, nameOfPackage, packageOf } from '../bundling/package-copies.js';
 import { isBundle, portablePath } from '../view-bundle.js';
 import { isInstalled, isModuleFile, isTypeScript, shown } from '../view-code.js';
-import { readsOfPackage, unwatchedFiles } from './package-reads.js';
+import { isSchemaPackage } from './environment-reads.js';
+import { filesLoadedBy, unwatchedFiles } from './loaded-files.js';
+import { readsOfPackage } from './package-reads.js';
 import { hashOf } from './statements.js';
 
 /** Reading a larger package would take too long for a start. */
 const PACKAGE_FILES_MAX = 10_000;
 const PACKAGE_BYTES_MAX = 128 * 2 ** 20;
 const UNREAD = /\.(d\.[cm]?ts|map|md|tsbuildinfo)$/;
-const VARIABLE = /\bprocess\.env(?:\??\.|\[['"])(\w+)/g;
-/** A use of the environment that names no variable, as in Nest's `ConfigService`. */
-const ANY_VARIABLE = /\bprocess\.env\s*(?:[,);}]|\[[^'"])/;
 const FILE_SYSTEM = /['"](node:)?fs(\/promises)?['"]/;
-/** These packages read variables and files only for their own settings. */
-const GIVES_NO_VARIABLE = /^(typeorm|tideline|@nestjs\/(?!config$).+)$/;
+/** An application that embeds the node has always loaded these before the views. They read variables and files only for themselves. */
+const FRAMEWORKS = /^(typeorm|tideline|@nestjs\/(?!config$).+)$/;
 
 export interface PackageContents {
   readonly name: string;
   readonly hash: string;
-  /** The environment variables that the files name in so many words. */
-  readonly variables: readonly string[];
-  /** Whether the package's own files can read any variable for their caller. */
-  readonly readsAnyVariable: boolean;
   /** The folders of the package and of all packages that it depends on or has required. */
   readonly folders: readonly string[];
 }
 
-interface FolderContents extends Omit<PackageContents, 'name' | 'folders'> {
+interface FolderContents {
+  readonly hash: string;
   readonly importsFileSystem: boolean;
 }
 
@@ -40,13 +36,10 @@ const byFolder = new Map<string, FolderContents>();
 /** Covers the package of an imported file, and all packages that it depends on or has required. @throws Error that says why it cannot */
 export const packageContentsOf = (file: string): PackageContents => {
   if (byFile.has(file)) return byFile.get(file)!;
-  const loaded = new Set([createRequire(file).cache[file]]);
-  for (const module of loaded) for (const child of module?.children ?? []) loaded.add(child);
   const home = folderOf(file);
   const folders = new Set([home]);
   const parts: unknown[] = [portablePath(home, file)];
-  const variables = new Set<string>();
-  const required = [...loaded].flatMap((module) => module?.filename ?? []);
+  const required = filesLoadedBy(file);
   // A JSON file of the application counts by itself, since the application's folder may also have the node's data.
   const isOwnJson = (each: string): boolean => each.endsWith('.json') && !isInstalled(each);
   parts.push(required.filter(isOwnJson).map((each) => hashOf(readFileSync(each))));
@@ -62,12 +55,10 @@ export const packageContentsOf = (file: string): PackageContents => {
       contents.hash,
       dependencies.map(([name, installed]) => [name, [...folders].indexOf(installed)]),
     );
-    for (const name of contents.variables) variables.add(name);
   }
   const name = nameOfPackage(home);
-  const readsAnyVariable = byFolder.get(home)!.readsAnyVariable && !GIVES_NO_VARIABLE.test(name);
   const hash = hashOf(JSON.stringify(parts));
-  byFile.set(file, { name, hash, variables: [...variables], readsAnyVariable, folders: [...folders] });
+  byFile.set(file, { name, hash, folders: [...folders] });
   return byFile.get(file)!;
 };
 
@@ -76,10 +67,9 @@ export const filesReadBy = ({ name, folders }: PackageContents): Record<string, 
   const parts: Record<string, string> = {};
   for (const folder of folders) {
     const reader = nameOfPackage(folder);
-    const mayRead = byFolder.get(folder)!.importsFileSystem && ![name, reader].some((n) => GIVES_NO_VARIABLE.test(n));
     const reads = readsOfPackage(folder);
     const problem =
-      mayRead && [...unwatchedFiles].some((file) => isPartOf(file, folder))
+      byFolder.get(folder)!.importsFileSystem && isUnwatched(folder, name)
         ? 'the application had loaded it before the views'
         : reads?.problem;
     if (problem) throw new Error(`the node cannot tell what the package ${reader} has read from files: ${problem}`);
@@ -89,6 +79,12 @@ export const filesReadBy = ({ name, folders }: PackageContents): Record<string, 
   }
   return parts;
 };
+
+/** Whether the package in a folder may have read something for the `imported` package before the node could watch it. */
+export const isUnwatched = (folder: string, imported: string): boolean =>
+  ![imported, nameOfPackage(folder)].some((name) => FRAMEWORKS.test(name)) &&
+  !isSchemaPackage(folder + sep) &&
+  unwatchedFiles.values().some((file) => isPartOf(file, folder));
 
 /** Whether loading the one file may change the package of the other, as a locale or a plugin does. */
 export const mayExtend = (file: string, extended: string): boolean => {
@@ -101,7 +97,7 @@ export const mayExtend = (file: string, extended: string): boolean => {
   );
 };
 
-const isPartOf = (file: string, folder: string): boolean =>
+export const isPartOf = (file: string, folder: string): boolean =>
   file.startsWith(folder + sep) && !isInstalled(file.slice(folder.length));
 
 const folderOf = (file: string): string => {
@@ -112,10 +108,8 @@ const folderOf = (file: string): string => {
 
 const contentsIn = (root: string): FolderContents => {
   const hashes: string[] = [];
-  const variables = new Set<string>();
   const folders = [root];
   let bytes = 0;
-  let readsAnyVariable = false;
   let importsFileSystem = false;
   for (const folder of folders) {
     for (const entry of readdirSync(folder, { withFileTypes: true }).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
@@ -128,14 +122,11 @@ const contentsIn = (root: string): FolderContents => {
         const content = readFileSync(path);
         bytes += content.length;
         hashes.push(path.slice(root.length), hashOf(content));
-        const text = content.includes('process.env') ? content.toString('latin1') : '';
-        for (const [, name] of text.matchAll(VARIABLE)) variables.add(name);
-        readsAnyVariable ||= ANY_VARIABLE.test(text);
         importsFileSystem ||= isModuleFile(path) && FILE_SYSTEM.test(content.toString('latin1'));
       }
       if (hashes.length / 2 + folders.length > PACKAGE_FILES_MAX || bytes > PACKAGE_BYTES_MAX)
         throw new Error(`the package in ${shown(root)} is too large to be read at each start`);
     }
   }
-  return { hash: hashOf(JSON.stringify(hashes)), variables: [...variables], readsAnyVariable, importsFileSystem };
+  return { hash: hashOf(JSON.stringify(hashes)), importsFileSystem };
 };

@@ -5,19 +5,21 @@
  * A path that is not there needs no note. If a later start finds it, that start notes it, and so gets another key.
  */
 import fs from 'node:fs';
-import { createRequire, syncBuiltinESMExports } from 'node:module';
+import { syncBuiltinESMExports } from 'node:module';
 import { isAbsolute, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { nameOfPackage, packageOf } from '../bundling/package-copies.js';
 import { isWithin } from '../folders.js';
 import { shown } from '../view-code.js';
+import { observeEnvironment } from './environment-reads.js';
+import { LOAD_HOOK_FRAME, watchLoads } from './loaded-files.js';
 import { hashOf } from './statements.js';
 
 /** Reading more than this twice would take too long for a start. */
 const PATHS_PER_PACKAGE_MAX = 10_000;
 const FILE_BYTES_MAX = 128 * 2 ** 20;
 /** Node's own frames lie between a package's `require` and the read that follows from it. */
-const STACK_FRAMES_MAX = 20;
+const STACK_FRAMES_MAX = 32;
 /** These packages read the views' sources, which have their own part of the key. */
 const COMPILERS = /^(tideline|typescript)$/;
 
@@ -35,34 +37,27 @@ export interface PackageReads {
 /** Node keeps a package that it has loaded, so a reload of the views must keep its reads too. */
 const byFolder = new Map<string, PackageReads>();
 const folderByFile = new Map<string, string | null>();
-/** The files that Node has loaded during a watch. */
-const watchedFiles = new Set<string>();
-/** The files that the process had loaded for another reason, such as an application that embeds the node. */
-export const unwatchedFiles = new Set<string>();
 let watches = 0;
-let restoreFunctions: () => void = () => undefined;
+let endings: (() => void)[] = [];
 let isNoting = false;
 
 /** Takes the real path of a package's folder. */
 export const readsOfPackage = (folder: string): PackageReads | undefined => byFolder.get(folder);
 
-/** Notes the reads of all packages until the result is called, which may be done more than once. */
+/** Notes the files that packages read until the result is called, which may be done more than once. Variables are noted from now on. */
 export const watchPackageReads = (): (() => void) => {
   if (watches++ === 0) {
-    for (const file of loadedFiles()) if (!watchedFiles.has(file)) unwatchedFiles.add(file);
-    restoreFunctions = replaceFunctions();
+    observeEnvironment();
+    endings = [watchLoads(), replaceFunctions()];
   }
   let isEnded = false;
   return () => {
     if (isEnded) return;
     isEnded = true;
     if (--watches > 0) return;
-    restoreFunctions();
-    for (const file of loadedFiles()) watchedFiles.add(file);
+    for (const end of endings) end();
   };
 };
-
-const loadedFiles = (): string[] => Object.keys(createRequire(process.execPath).cache);
 
 type FileFunction = (...args: unknown[]) => unknown;
 
@@ -115,6 +110,7 @@ const noteCall = (name: string, [given, flags]: unknown[], trap: (...args: never
 /** Returns null if the caller is no package, or is a part of the node. */
 const folderOfCaller = (trap: (...args: never[]) => unknown): string | null => {
   const caller = framesBelow(trap)
+    .filter((frame) => frame.getFunctionName() !== LOAD_HOOK_FRAME)
     .map((frame) => frame.getFileName() ?? '')
     .map((name) => (name.startsWith('file:') ? fileURLToPath(name) : name))
     .find((name) => isAbsolute(name));
