@@ -5,7 +5,7 @@ const AT_THE_TOP = words('LICENSE README.md package.json');
 const IN_BOTH = words(`THIRD-PARTY-NOTICES.txt sbom.cdx.json types-*.d.cts
   index.cjs index.d.cts nest.cjs nest.d.cts nest-module.cjs nest-tcp.cjs peers.cjs`);
 const OF_THE_SERVER = words(`server.cjs server.d.cts testing.cjs testing.d.cts views.cjs views.d.cts projections.cjs
-  node.cjs program.cjs nest-application.cjs tideline.cjs archive-thread.cjs watchdog-thread.cjs
+  node.cjs program.cjs nest-application.cjs tideline.cjs archive-thread.cjs watchdog-thread.cjs release-trial.cjs
   grpc.cjs pg.cjs typeorm.cjs typescript.cjs yaml.cjs health.proto tideline.proto proto/*.proto
   console/index.html console/troubleshooting.html console/assets/*.css console/assets/*.js console/assets/*.svg`);
 

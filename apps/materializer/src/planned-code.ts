@@ -8,6 +8,7 @@ import { assertAgreement } from './topic-creation.js';
 export interface PlannedCode {
   readonly views: PlannedViews;
   readonly topics: ReadonlyMap<string, DeclaredTopic>;
+  readonly versions: HostedCode['versions'];
   /** A hash of the application's files; null if the application has registered views in code, whose changes cannot be told. */
   readonly hash: string | null;
 }

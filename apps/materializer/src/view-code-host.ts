@@ -74,6 +74,7 @@ export class ViewCodeHost extends CodeHost {
     private serving: PlannedCode,
   ) {
     super(parts.declared);
+    parts.host.hosted.assigned = serving.versions;
   }
 
   override awaitRelease(whyBehind: () => string | null): void {
@@ -104,7 +105,7 @@ export class ViewCodeHost extends CodeHost {
       running,
     });
     const hash = others.definitions.length + others.topics.length === 0 ? code.codeHash : null;
-    this.next = { views, topics, hash, memoryFault: null, streamFaults: 'untried' };
+    this.next = { views, topics, versions: code.versions, hash, memoryFault: null, streamFaults: 'untried' };
     this.faultSinceMs = null;
     this.declared.staged.next(topics);
     creation?.hurry();
@@ -233,11 +234,12 @@ export class ViewCodeHost extends CodeHost {
 
   override serve(): void {
     const { host } = this.parts;
-    const { views, topics, hash } = this.next!;
+    const { views, topics, versions, hash } = this.next!;
     const before = this.serving.views;
     const known = new Set(before.boundaries.map(({ id }) => id));
     this.changed = new Set(views.boundaries.map(({ id }) => id).filter((id) => !known.has(id)));
-    this.serving = { views, topics, hash };
+    this.serving = { views, topics, versions, hash };
+    host.hosted.assigned = versions;
     this.next = this.faultSinceMs = host.memory.giveWay = null;
     super.serve();
     // A stream's earlier version hands it over. After a restart, that version may not run yet.

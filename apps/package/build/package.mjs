@@ -111,6 +111,7 @@ await Promise.all([
     { files: Object.fromEntries(LOADED_BY_COMMANDS.map((name) => [name, './program.cjs'])) },
   ),
 ]);
+writeFileSync(join(out, 'release-trial.cjs'), "void require('./program.cjs').printVerdict(process.argv[2]);\n");
 writeNotices(out, 'tideline', [...inputsOf(results), ...copyServerFiles(out)]);
 
 writeEntryPoint(out, 'views', {

@@ -7,7 +7,7 @@ export { inspectCatalogFile, openCatalog } from '#catalog';
 export { loadOptions, machineMemory, makeJoinSecret, viewBytesMaxOf } from '#platform';
 export { SqliteDatabase } from '#sqlite';
 export { nodeFileSystem } from '#storage';
-export { archiveOf, bundleViews, releaseInFiles, unpack } from '#view-files';
+export { archiveOf, bundleViews, printVerdict, releaseInFiles, unpack } from '#view-files';
 export { InjectView, StandaloneModule, ViewHandle } from './nest-application.js';
 export { startTestNode } from './testing.js';
 

@@ -180,6 +180,10 @@ export const Projection = object(
       integer,
       "Present if it lacks the topic's earlier events: the log time from which it has them all",
     ),
+    declaredVersion: described(
+      integer,
+      'Present if a release or --watch has assigned another version than the code declares',
+    ),
     code: described(
       array(object({ id: string, print: string })),
       'Present for the views of --views that count events: hashes of their code, which a dry run compares. Their form may change',

@@ -1,5 +1,6 @@
 import { VIEW_TIME_MAX_MS, revealed, type DeclaredField, type FollowedTopic, type OutletTopic } from '#kernel';
 import {
+  constraintsOf,
   declaredFieldOf,
   followedTopicOf,
   outletTopicsOf,
@@ -30,6 +31,8 @@ export interface Release {
   /** @throws TidelineError `bad-option` */
   followedTopics(): FollowedTopic[];
   outlets(): OutletTopic[];
+  /** Whether a topic has `unique` or `belongsTo`. */
+  readonly hasConstraints: boolean;
   /** Returns null for a topic of events, and for one with an `upgrade`. */
   fieldOf(topic: string, field: string): DeclaredField | null;
   viewSteps(cluster: ServingCluster): Promise<ViewStep[]>;
@@ -54,6 +57,7 @@ export const releaseInFiles = async (path: string, warnings: Warnings): Promise<
   return {
     topics,
     followedTopics: () => topics.flatMap((each) => followedTopicOf(each) ?? []),
+    hasConstraints: constraintsOf(topicsOf(files)).size > 0,
     outlets: () => outletTopicsOf(topics),
     fieldOf: (name, field) =>
       declaredFieldOf(

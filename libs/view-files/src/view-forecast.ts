@@ -130,6 +130,8 @@ class ViewForecast {
         return { view, action: 'new view', from, to, note: null };
       }
       const projection = served.projection!;
+      // A release or `--watch` assigns this view's versions, so the declared ones decide nothing.
+      if (projection.declaredVersion !== undefined) return null;
       if (!isServing(projection)) return { view, from, to, ...afterRejection(declared, projection) };
       from = projection.version;
       const ofCode = codeFinding(declared, projection);

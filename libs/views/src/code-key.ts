@@ -12,7 +12,8 @@ import { StreamDefinition } from './streams/stream-definition.js';
  */
 export type CodeKey = (
   | { readonly parts: Readonly<Record<string, string>>; readonly variables?: CodeVariables }
-  | { readonly whyNone: string }) & { readonly print?: CodePrint };
+  | { readonly whyNone: string }
+) & { readonly print?: CodePrint };
 
 /** The variables of the environment that the code has read. They are no `parts`, since each call of a function may read a further one. */
 export interface CodeVariables {

@@ -309,28 +309,29 @@ describe('a new version of a projection', () => {
     expect(await world.get(host, 'a')).toEqual({ count: 1, last: 'x' });
   });
 
-  test('replaces a class whose code has changed, even with the same version number', async () => {
+  test('replaces a class under the version that is assigned to it, and can go back to the one that serves', async () => {
     const world = new World();
-    const definitionOf = (type: new () => object, name: string) => new ProjectionDefinition(type, name);
+    const definitionOf = (type: new () => object, version: number) =>
+      new ProjectionDefinition(type, { declared: 1, version, before: 0, start: 'log', migratedAt: 0 });
     const host = world.host([]);
-    host.changeProjections([definitionOf(Counts, 'a')]);
+    host.changeProjections([definitionOf(Counts, 1)]);
     await world.append(0, event('a', 'x'));
     expect(await world.get(host, 'a')).toEqual({ count: 1, last: 'x' });
     await world.time.advance(1000);
     const release = holdTails(world);
-    host.changeProjections([definitionOf(Counts, 'b'), definitionOf(Leases, 'b')]);
+    host.changeProjections([definitionOf(Counts, 2), definitionOf(Leases, 2)]);
     await world.time.advance(1000);
     expect(await world.get(host, 'a')).toEqual({ count: 1, last: 'x' });
-    expect(await world.described(host)).toMatchObject({ version: 1, state: 'live', building: { version: 1 } });
+    expect(await world.described(host)).toMatchObject({ version: 1, state: 'live', building: { version: 2 } });
     // The change is taken back, and another one follows.
-    host.changeProjections([definitionOf(Counts, 'a')]);
+    host.changeProjections([definitionOf(Counts, 1)]);
     expect(await world.described(host)).toMatchObject({ state: 'live', building: null });
-    host.changeProjections([definitionOf(CountsByTen, 'c')]);
+    host.changeProjections([definitionOf(CountsByTen, 3)]);
     release();
     await world.time.advance(1000);
     expect(await world.get(host, 'a')).toEqual({ count: 10, last: 'x' });
-    expect(await snapshotsOf(world)).toEqual(['counts@2-c file']);
-    expect(() => host.changeProjections([definitionOf(Counts, 'd'), definitionOf(Counts, 'd')])).toThrow('two classes');
+    expect(await snapshotsOf(world)).toEqual(['counts@3 file']);
+    expect(() => host.changeProjections([definitionOf(Counts, 4), definitionOf(Counts, 4)])).toThrow('two classes');
     expect(await world.get(host, 'a')).toEqual({ count: 10, last: 'x' });
     host.changeProjections([]);
     expect(await errorOf(world.get(host, 'a'))).toMatchObject({ code: 'unknown-view' });

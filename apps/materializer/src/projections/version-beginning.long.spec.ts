@@ -12,6 +12,7 @@ import {
   sum,
   table,
   viewDefinitionOf,
+  withVersions,
   type ViewDeclaration,
   type ViewEvent,
   type ViewOptions,
@@ -286,12 +287,15 @@ describe('a new version on a trimmed topic', () => {
 
   test('of --watch is built from the retained log at each edit', async () => {
     const world = await trimmedUnder(totals(1));
-    for (const [edition, factor] of [
-      ['a', 10],
-      ['b', 100],
-      ['a', 10],
-    ] as const) {
-      world.hosts.one.views.changeProjections([viewDefinitionOf(totals(1, {}, factor), edition)]);
+    for (const [version, factor] of [
+      [2, 10],
+      [3, 100],
+      [4, 10],
+    ]) {
+      const assigned = { declared: 1, version, before: version - 1, start: 'retained', migratedAt: 0 } as const;
+      world.hosts.one.views.changeProjections(
+        withVersions([viewDefinitionOf(totals(1, {}, factor))], { totals: assigned }),
+      );
       await world.time.advance(40_000);
       expect(await world.read('one')).toBe(4 * factor);
     }

@@ -232,7 +232,9 @@ const withStart = joined(
 );
 /** The `CodePrint`s of the open versions in JSON, each with the id of its version. Views that are registered in code have none. */
 const code = optionalField(LEVEL_OF.codePrints, 'code', list(message({ id: text, print: text })));
-const projection = joined(joined(withStart, optionalField(LEVEL_OF.streams, 'stream', stream)), code);
+/** The version that the code declares, if a release or `--watch` has assigned another. */
+const declared = optionalField(LEVEL_OF.releases, 'declaredVersion', varint);
+const projection = joined(joined(joined(withStart, optionalField(LEVEL_OF.streams, 'stream', stream)), code), declared);
 export type ProjectionMessage = Decoded<typeof projection>;
 
 export const projections = list(projection);
