@@ -185,9 +185,11 @@ test('beside nodes without a view or with code that halts it, reads and backups 
   });
 
   await restart(1);
-  expect(await problem(good, 'views-differ')).toContain(
-    'node 2 was started without views that other nodes have: pings',
-  );
+  const differences = async (): Promise<string> =>
+    (await statusOf(good)).problems.flatMap(({ code, detail }) => (code === 'views-differ' ? detail : [])).join('\n');
+  const bothKinds =
+    /node 2 was started without views that other nodes have: pings.*different code runs on node 1 and on node 3, for view pings/s;
+  await untilTrue('the status to name both differences', async () => bothKinds.test(await differences()));
   const backup = join(machines.directory, 'backup');
   expect(await tideline(others[0], 'backup', backup)).toMatchObject({ code: 0 });
   expect(await runTideline(['restore', backup, '--data-dir', join(machines.directory, 'beside')])).toMatchObject({
