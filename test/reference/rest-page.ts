@@ -61,6 +61,7 @@ const SUBJECTS: Readonly<Record<string, RegExp>> = {
   'Skipped events': /\/(dead-letters|late-events|skip)/,
   'Consumer groups': /\/v1\/groups/,
   Cluster: /\/v1\/(cluster|history)/,
+  Releases: /\/v1\/releases/,
   Users: /\/v1\/(users|login)/,
   'Health and documentation': / \/(?!v1)/,
 };

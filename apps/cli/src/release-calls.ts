@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { Release, ReleaseArchive, ReleaseList } from '#api';
 import { TidelineError, isTidelineError, pause, systemClock, systemScheduler } from '#kernel';
 import type { Archive } from '#view-files';
-import { restJson } from './rest.js';
+import { askRest, jsonOf, restJson } from './rest.js';
 
 const POLL_MS = 200;
 /** The command gives up after this long without an answer. The nodes go on without it. */
@@ -11,7 +11,8 @@ const SILENCE_MS_MAX = 60_000;
 /** The cluster does not know its separate gateways, so it cannot tell when one has stopped. */
 const GATEWAY_MS_MAX = 15_000;
 
-export const listReleases = (command: Command): Promise<ReleaseList> => restJson(command, 'GET', '/v1/releases');
+export const listReleases = async (command: Command, first = 0): Promise<ReleaseList> =>
+  jsonOf(await askRest(command, 'GET', '/v1/releases', { first }));
 
 /** Sends the archive, unless the cluster has it. */
 export const storeArchive = async (
@@ -72,9 +73,11 @@ export const followRelease = async (
     shown.set(subject, line);
   };
   let answeredMs = systemClock.monotonicMs();
+  let failures = 0;
   let switchedMs = Infinity;
   for (; ; await pause(systemScheduler, POLL_MS)) {
-    const list = await listReleases(command).catch((error: unknown) => {
+    const list = await listReleases(command, failures).catch((error: unknown) => {
+      failures++;
       const isRefused = isTidelineError(error, 'forbidden') || isTidelineError(error, 'unauthorized');
       if (!isRefused && systemClock.monotonicMs() - answeredMs < SILENCE_MS_MAX) return null;
       const message = `release ${number} cannot be followed: ${(error as Error).message}. The nodes go on with it, and tideline deploy --list shows its end`;

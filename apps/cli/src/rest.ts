@@ -56,15 +56,18 @@ export const askRest = async (
   {
     untilBody = false,
     json,
+    first = 0,
   }: {
     /** True if the response may take longer than --timeout. */
     readonly untilBody?: boolean;
     /** The body of the request. */
     readonly json?: object;
+    /** The number of the address to begin with, modulo their count. A caller raises it to get past a node that stands still. */
+    readonly first?: number;
   } = {},
 ): Promise<Response> => {
   const timeoutMs = timeoutMsOf(command);
-  const addresses = restAddressesOf(command);
+  const addresses = restAddressesOf(command).map((_, i, all) => all[(first + i) % all.length]);
   const hint = '--http says where REST is, --tls that nodes have certificates';
   let why = 'nobody answers';
   for (const address of addresses) {

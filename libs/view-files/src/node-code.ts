@@ -5,7 +5,8 @@ import type { LoadedDeclarations } from './exported-declarations.js';
 import type { CodeHost } from './releases/code-host.js';
 import { readCodeNote, writeCodeNote, type CodeNote } from './releases/code-note.js';
 import type { ReleaseLoader } from './releases/release-folders.js';
-import { Releases, type LoadedCode, type ReleasesNode, type SafetyCheck } from './releases/releases.js';
+import type { LoadedCode } from './releases/loaded-code.js';
+import { Releases, type ReleasesNode, type SafetyCheck } from './releases/releases.js';
 import { NO_CODE, assignVersions, declaredRule, watchRule, type StartRule } from './releases/version-assignment.js';
 import { ViewFiles } from './view-files.js';
 

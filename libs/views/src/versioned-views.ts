@@ -1,5 +1,10 @@
 import { viewOfStream } from '#kernel';
-import { assignedOptions, earlierOf, type AssignedVersion, type AssignedVersions } from './assigned-version.js';
+import {
+  assignedOptions,
+  earlierOf,
+  type AssignedVersion,
+  type AssignedVersions,
+} from './projection/assigned-version.js';
 import { codeKeyOf, codePrintOf, noteCodeKey } from './code-key.js';
 import type { CodePrint } from './code-print.js';
 import { DerivedDefinition, chainOf, withImplied, type ViewDefinition } from './derived/plan.js';
