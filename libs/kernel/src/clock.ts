@@ -72,7 +72,7 @@ export const systemClock: Clock = {
 export const systemScheduler: Scheduler = {
   defer: (task) => eventLoopTurn.defer(task),
   after: (delayMs, task) => {
-    const timer = setTimeout(task, delayMs);
+    const timer = setTimeout(task, Math.max(0, delayMs));
     return () => clearTimeout(timer);
   },
 };
