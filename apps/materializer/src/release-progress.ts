@@ -28,11 +28,7 @@ export const progressOfProjection = (view: ProjectedView): Progress => {
   if (fault !== undefined) return faultOf(name, fault);
   if (view.definitions[0] instanceof StreamDefinition)
     return { faults: [], waits: view.older === null ? [] : [`${name} is being handed over`] };
-  // The log may lack the events of states that were taken over, so those must be on disk before the earlier version's go.
-  const isStored =
-    view.definitions[0].migration === null ||
-    starts.every(({ served }) => !served || served.external !== null || served.snapshotOffset > 0);
-  const waits = view.caughtUp && isStored ? [] : [`${name} ${Math.floor(building?.percent ?? 100)} %`];
+  const waits = view.caughtUp ? [] : [`${name} ${Math.floor(building?.percent ?? 100)} %`];
   return { faults: [], waits, isIdle: view.waitsForOthers };
 };
 

@@ -1,6 +1,6 @@
 import { NO_OFFSET } from '#kernel';
 import { sendChunks, serveCalls, servedCalls, type ConnectionHandler } from '#net';
-import { queryOf, type PageRequest } from '#views';
+import { buildRefusal, queryOf, type PageRequest } from '#views';
 import {
   archiveServiceV1,
   changeServiceV1,
@@ -20,7 +20,7 @@ import type { BuildRefusals } from './build-refusals.js';
 import type { ViewHost } from './view-host.js';
 
 const { watch, resumableWatch, scan, get, getOrRemoved, getMany, readCommands, scanHashes, ...reads } = viewServiceV1;
-const { lookup, range, find, ...ofProjections } = projectionServiceV1;
+const { lookup, range, find, projections, ...ofProjections } = projectionServiceV1;
 
 /** Every entry of a range or a query has a place. */
 type PlacedPage = { entries: readonly PlacedEntry[]; more: boolean; position: Position };
@@ -28,6 +28,7 @@ type PlacedPage = { entries: readonly PlacedEntry[]; more: boolean; position: Po
 /** Serves the materializer's calls (libs/wire/src/messages). */
 export const serveViewQuery = ({
   reader: query,
+  hosted,
   derived,
   streams,
   held,
@@ -57,6 +58,16 @@ export const serveViewQuery = ({
       },
     ),
     ...servedCalls({ ...reads, ...ofProjections }, query),
+    ...servedCalls(
+      { projections },
+      {
+        // The gateway asks another host, which knows the views of the serving release.
+        projections: (request) => {
+          const why = hosted.whyBehind();
+          return why === null ? query.projections(request) : Promise.reject(buildRefusal(why));
+        },
+      },
+    ),
     ...servedCalls(
       { scan, lookup, range, find },
       {

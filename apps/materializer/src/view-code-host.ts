@@ -16,6 +16,7 @@ import {
 } from '#views';
 import { isOpen } from './partition/hosted-view.js';
 import { firstTopicsOf, plannedViewsOf, projectionsOf, type PlannedCode } from './planned-code.js';
+import { databaseFaultsOf } from './release-database.js';
 import {
   joinedProgress,
   progressOfDerived,
@@ -95,6 +96,12 @@ export class ViewCodeHost extends CodeHost {
     creation?.start();
   }
 
+  override earlyFaultsOf(declarations: Declarations): Promise<string[]> {
+    const { platform, log, others } = this.parts;
+    const next = this.topicsOf(joinedDeclarations(others, declarations));
+    return databaseFaultsOf(platform, { serving: this.serving.topics, next, existing: log.topics });
+  }
+
   override prepare(code: HostedCode): void {
     const { platform, host, others, creation } = this.parts;
     const declarations = joinedDeclarations(others, code);
@@ -158,6 +165,9 @@ export class ViewCodeHost extends CodeHost {
         followed.map(([name]) => name),
         DRAIN_MS,
       );
+      // States are carried over from a snapshot. A fresh one saves a replay, and another Kafka may have trimmed the events after an older one.
+      for (const { migration } of projectionsOf(this.next?.views ?? this.serving.views))
+        if (migration !== null) await host.upkeep.storeOpen(host.hosted.get(migration.from.id));
       return DONE;
     } catch (thrown) {
       const error = toTidelineError(thrown);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
 import type { TidelineError } from '#kernel';
-import type { ProjectionDefinition } from '#views';
+import { codePrintOf, type ProjectionDefinition } from '#views';
 import { VirtualTime } from '../../kernel/src/testing/index.js';
 import { LOAD_MS_MAX, exportedDeclarations } from './exported-declarations.js';
 import { ViewSources } from './sources/view-sources.js';
@@ -78,25 +78,23 @@ describe("projections in a user's files", () => {
   test('are reloaded when they or their imports change, and a failed reload is reported', async () => {
     write('money.ts', MONEY);
     const files = await ViewFiles.open(file, true);
-    const [{ id }] = files.definitions;
-    expect(id).toMatch(/^cents@1-[0-9a-f]{8}$/);
+    const first = codePrintOf(files.definitions[0])!.whole;
     let next: (event: string) => void = () => undefined;
     const event = (): Promise<string> => new Promise((resolve) => (next = resolve));
     files.follow({
-      changed: ({ definitions: [definition] }) => next(definition.id),
+      changed: ({ definitions: [definition] }) => next(codePrintOf(definition)!.whole),
       failed: ({ message }) => next(message),
     });
     try {
       let nextEvent = event();
       write('money.ts', `${MONEY.replace('paid.cents;', '2 * paid.cents')};`);
-      const changed = await nextEvent;
-      expect([changed.slice(0, 8), changed === id]).toEqual(['cents@1-', false]);
+      expect(await nextEvent).toMatch(new RegExp(`^(?!${first})\\w+$`));
       nextEvent = event();
       write('money.ts', 'export const = 1;');
       expect(await nextEvent).toMatch(/money\.ts:1: /);
       nextEvent = event();
       write('money.ts', MONEY);
-      expect(await nextEvent).toBe(id);
+      expect(await nextEvent).toBe(first);
     } finally {
       files.stop();
     }
@@ -130,11 +128,11 @@ describe("the views of a user's repository", () => {
   test.each([
     { target: 'ES2017', removeComments: true, experimentalDecorators: true, emitDecoratorMetadata: true },
     { module: 'nodenext', verbatimModuleSyntax: true, importHelpers: true },
-  ])('have the edition and the texts of functions that 0.4.0 gave them, under %j', async (compilerOptions) => {
+  ])('have the texts of functions that 0.4.0 gave them, under %j', async (compilerOptions) => {
     repository = new Repository({ 'views.ts': VIEW, 'money.ts': MONEY, 'tsconfig.json': { compilerOptions } });
     const [{ id, code }] = (await open('views.ts', true)).definitions as ProjectionDefinition[];
     expect([id, code.join().replaceAll(/\s+/g, '')]).toEqual([
-      'cents@1-0e190dcb',
+      'cents@1',
       'paid,paid(sum,{value}){return(sum??0)+(0,money_js_1.centsOf)(value);},,',
     ]);
   });
@@ -224,7 +222,7 @@ describe("the views of a user's repository", () => {
     await expect(loading).rejects.toThrow('b.ts: a top-level await has not ended within 120 s');
   });
 
-  test('follow a library, JSON and an extended config, each with a new edition', async () => {
+  test('follow a library, JSON and an extended config, each with a new hash of the code', async () => {
     const base = (target: string) => ({
       'config/base.json': { compilerOptions: { target, paths: { '@app/money': ['../libs/money'] } } },
     });
@@ -239,8 +237,8 @@ describe("the views of a user's repository", () => {
       'src/views.ts':
         VIEW.replace("centsOf } from './money.js'", "centsOf, seen } from '@app/money'") + declaring('paid', 'seen'),
     });
-    const ids = new Set([(await open('src/views.ts', true)).definitions[0].id]);
-    const after = following(() => ids.add(files!.definitions[0].id) && seenBy(files!));
+    const ids = new Set([(await open('src/views.ts', true)).codeHash]);
+    const after = following(() => ids.add(files!.codeHash) && seenBy(files!));
     await after(() => repository.write(library(2)), /^2,1,true$/);
     await after(() => repository.write({ 'libs/rate.json': '3' }), /^2,3,true$/);
     await after(() => repository.write(base('ES2021')), /^2,3,false$/);

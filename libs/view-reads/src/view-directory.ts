@@ -102,7 +102,7 @@ export class ViewDirectory {
     return topic;
   }
 
-  private noView(name: string, message: string): TidelineError {
+  protected noView(name: string, message: string): TidelineError {
     const hint = this.described(viewOfStream(name)) ? `; the stream ${name} is the view ${viewOfStream(name)}` : '';
     return new TidelineError('unknown-view', message + hint, { details: { view: name } });
   }

@@ -115,6 +115,12 @@ export class TopicDirectory extends ViewDirectory {
     this.stopListening = () => subscription.unsubscribe();
   }
 
+  /** A process that lacks the serving release cannot tell which views that has. */
+  protected override noView(name: string, message: string): TidelineError {
+    const why = this.declared?.whyBehind() ?? null;
+    return why === null ? super.noView(name, message) : new TidelineError('not-ready', why);
+  }
+
   /** Fetches the cluster's current description, without system topics or topics hidden from the user. A foreign log has no nodes. */
   async describe(user: User): Promise<ClusterDescription> {
     user.enter();

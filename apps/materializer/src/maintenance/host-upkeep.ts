@@ -62,6 +62,11 @@ export class HostUpkeep implements ViewUpkeep {
     );
   }
 
+  /** Takes a snapshot of each open partition that has changed. Rejects if one cannot be written. */
+  async storeOpen(view: HostedView | undefined): Promise<void> {
+    for (const hosted of view?.partitions.filter(isOpen) ?? []) await this.options.rounds?.take(hosted);
+  }
+
   async createSnapshots(request: Parameters<ViewUpkeep['createSnapshots']>[0]): Promise<SnapshotInfo[]> {
     const { snapshots, rounds } = this.options;
     const view = this.options.views.named(request.view);

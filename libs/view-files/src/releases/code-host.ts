@@ -48,6 +48,11 @@ export class CodeHost {
   /** Lets the process write by its code, as streams and outlets do. It is called when that is known to be the serving code. */
   begin(): void {}
 
+  /** Returns the faults that must be found before any host prepares the code, since that step would already harm the serving views. */
+  async earlyFaultsOf(_declarations: Declarations): Promise<string[]> {
+    return [];
+  }
+
   /** Checks the code, and has its new topics created. @throws TidelineError `bad-option`; nothing has changed then */
   prepare(code: HostedCode): void {
     this.declared.staged.next(this.topicsOf(code));

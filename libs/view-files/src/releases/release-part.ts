@@ -120,6 +120,7 @@ export class ReleasePart {
     await this.report('loading');
     const loaded = await this.process.load(release);
     if (release.assignment === null && this.goesOn) {
+      assertNoFault({ faults: await host.earlyFaultsOf(loaded), waits: [] });
       const assignment = await this.assign(versionedViewsOf(loaded.definitions));
       await log.append({ type: 'assigned', number: release.proposal.number, ...assignment });
     }

@@ -42,8 +42,8 @@ export const RESTART_MUTANTS = {
   'key-without-code': [
     {
       file: `${MATERIALIZER}/partition/starting/view-cache.js`,
-      find: 'key[part] !== head.key[part]',
-      replace: "!part.endsWith('its code') && key[part] !== head.key[part]",
+      find: 'key.parts[each] !== head.key[each]',
+      replace: "!each.endsWith('its code') && key.parts[each] !== head.key[each]",
     },
   ],
   'files-outlive-snapshots': [

@@ -1,0 +1,78 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { ScriptedBroker } from '../../../libs/kafka-log/src/testing/index.js';
+import { hasPostgres } from '../../support/postgres-server.js';
+import { untilTrue } from '../../support/until-true.js';
+import { FollowedDatabase } from '../postgres/followed-database.js';
+import { DeployingTeam, refused, served } from './deploying-team.js';
+
+let team: DeployingTeam;
+beforeEach(() => void (team = new DeployingTeam()));
+
+(hasPostgres('deploys of followed tables') ? describe : describe.skip)('beside PostgreSQL', () => {
+  const db = new FollowedDatabase();
+  afterEach(() => team.stop());
+  const shop = (column: string, more = ''): string => `
+    export const orders = topic('orders', { value: z.object({ cents: z.int(), ${column === 'cents' ? '' : `${column}: z.int()`} }), postgres: { table: 'orders' } });
+    export const revenue = table(orders).aggregate({ n: sum((row) => row.${column}) }).view({ name: 'revenue', version: 1 });
+    ${more}`;
+
+  test('a view of a new column has all rows at the switch, and a bad release leaves the tables followed and unwritten', async () => {
+    await db.sql(`create table orders (id int primary key, cents int, tip int); create table report (key text primary key, n int);
+      insert into orders select i, 10, 1 from generate_series(1, 500) i; insert into report values ('ours', 1)`);
+    await team.start({ postgres: db.url, 'postgres-slot': db.slot });
+    expect(await team.deploy(shop('cents'))).toMatch(served());
+    expect(await team.ask('views/revenue/entries/all?consistency=stale')).toEqual({ n: 5000 });
+    expect(await team.deploy(shop('tip'))).toMatch(served());
+    expect(await team.ask('views/revenue/entries/all?consistency=stale')).toEqual({ n: 500 });
+
+    const outlet =
+      "export const report = topic('report', { value: z.object({ n: z.int() }), postgres: { into: 'report' } });";
+    const answers = new Set<string>();
+    let isDeploying = true;
+    const reading = untilTrue(
+      'the end of the deploy',
+      async () => answers.add(JSON.stringify(await team.get('revenue', 'all'))) && !isDeploying,
+    );
+    const output = await team.deploy(shop('absent', outlet));
+    isDeploying = false;
+    await reading;
+    expect(output).toMatch(refused('is abandoned', 'absent'));
+    expect([...answers]).toEqual(['{"n":500}']);
+    await db.sql('insert into orders values (501, 10, 7)');
+    expect([await team.get('revenue', 'all'), await db.sql('select key from report')]).toEqual([
+      { n: 507 },
+      [{ key: 'ours' }],
+    ]);
+  });
+});
+
+describe("on another Kafka's trimmed topic", () => {
+  let broker: ScriptedBroker;
+  afterEach(async () => {
+    await team.stop();
+    await broker.close();
+  });
+  const shop = (fields: string, fee: string): string => `
+    export const payments = topic('payments', { events: { paid: z.object({ cents: z.int(), ${fields} }) } });
+    export const totals = fold(payments, { name: 'totals', version: 1, initial: 0, on: (n, { cents }) => n + ${fee} });`;
+
+  test('a new field keeps the states, and changed code is refused', async () => {
+    broker = await ScriptedBroker.start();
+    const [partition] = broker.create('payments', 1);
+    const pay = async (total: number): Promise<void> => {
+      partition.append({ key: Buffer.from('ann'), value: Buffer.from('{"cents":1}') });
+      broker.changed();
+      await untilTrue(`a total of ${total}`, async () => (await team.get('totals', 'ann')) === total);
+    };
+    await team.start({ kafka: `127.0.0.1:${broker.address.port}`, 'kafka-topics': 'payments' });
+    expect(await team.deploy(shop('', 'cents'))).toMatch(served());
+    for (const total of [1, 2, 3]) await pay(total);
+    partition.logStart = partition.end - 1;
+    expect(await team.deploy(shop('tip: z.int().optional()', 'cents'))).toMatch(served('keeps its states'));
+    await pay(4);
+    await team.restart();
+    await pay(5);
+    expect(await team.deploy(shop('', '2 * cents'))).toMatch(refused('would forget'));
+    expect(await team.deploy(shop('', '2 * cents'), '--keep-states', 'totals')).toMatch(refused('another Kafka'));
+  });
+});
