@@ -161,7 +161,7 @@ export class OldInstances {
     const next = fieldsOf(describedFieldsOf(declared.value));
     const problems = fieldsBeyond(old, next).map(
       (name) =>
-        `the new schema drops the field ${name}. Once the nodes restart, the lists of old instances by that field are refused or find nothing, and their live lists end. If it is renamed, their updates of it may be lost too`,
+        `the new schema drops the field ${name}. Once the nodes have it, the lists of old instances by that field are refused or find nothing, and their live lists end. If it is renamed, their updates of it may be lost too`,
     );
     const added = fieldsBeyond(next, old).map((name) => next.get(name)!);
     if (declared.upgrade === undefined || added.length === 0) return problems;

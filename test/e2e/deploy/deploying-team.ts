@@ -6,7 +6,10 @@ import { callTideline } from '../../support/command-call.js';
 import { startRealCluster, type RealCluster } from '../../support/real-cluster.js';
 import { untilTrue } from '../../support/until-true.js';
 
-const IMPORTS = `import { count, countDistinct, events, fold, sum, table, top, topic } from 'tideline/views';\nimport { z } from 'zod';\n`;
+const IMPORTS = "import { count, countDistinct, events, fold, sum, table, topic } from 'tideline/views';\n";
+/** Copying and loading zod is most of a deploy's work, so a file that does not name `z` gets this schema in its place. */
+const SCHEMA = `const schemaOf = (fits = () => true) =>
+  ({ '~standard': { version: 1, vendor: 'test', validate: (value) => (fits(value) ? { value } : { issues: [{ message: 'unfit' }] }) } });\n`;
 
 /** An application's folder, and the cluster that it is released to. */
 export class DeployingTeam {
@@ -20,7 +23,10 @@ export class DeployingTeam {
 
   /** Replaces the declarations in one step, as `--watch` may read them at any moment. */
   write(text: string): void {
-    writeFileSync(join(this.folder, '.next'), IMPORTS + text);
+    writeFileSync(
+      join(this.folder, '.next'),
+      IMPORTS + (/\bz\./.test(text) ? "import { z } from 'zod';\n" : SCHEMA) + text,
+    );
     renameSync(join(this.folder, '.next'), this.file);
   }
 

@@ -8,12 +8,12 @@ import { DeployingTeam, refused, served } from './deploying-team.js';
 /* The tests are the steps of one application's life, so each begins where the one before has ended. */
 
 const team = new DeployingTeam();
-const shop = ({ fee = 'cents', sent = 'cents', fields = '', by = '', more = '', hasRevenue = true } = {}): string => `
-export const orders = topic('orders', { value: z.object({ shop: z.string(), cents: z.int(), ${fields} }), by: [${by}] });
-export const payments = topic('payments', { events: { paid: z.object({ cents: z.int() }) } });
+const shop = ({ fee = 'cents', sent = 'cents', fits = 'true', by = '', more = '', hasRevenue = true } = {}): string => `
+export const orders = topic('orders', { value: schemaOf((order) => ${fits}), by: [${by}] });
+export const payments = topic('payments', { events: { paid: schemaOf() } });
 export const totals = fold(payments, { name: 'totals', version: 1, initial: 0, on: (n, { cents }) => n + ${fee} });
 export const all = table('totals').aggregate({ n: sum((n) => n) }).view({ name: 'all', version: 1 });
-export const sending = events(payments).map(({ cents }) => ${sent}).to(topic('receipts', { value: z.int() }), { name: 'sending', version: 1 });
+export const sending = events(payments).map(({ cents }) => ${sent}).to(topic('receipts', { value: schemaOf() }), { name: 'sending', version: 1 });
 ${hasRevenue ? "export const revenue = table(orders).aggregate({ n: sum(({ cents }) => cents) }).view({ name: 'revenue', version: 1 });" : ''}
 ${more}`;
 const pay = (cents: number): Promise<unknown> =>
@@ -46,7 +46,7 @@ test('the files of --views become a release without a new version, and a second 
 });
 
 test('changed code gets a new version, a view that names its source by a text follows at once, and a rollback takes both back', async () => {
-  const next = shop({ fee: '2 * cents', sent: '-cents', fields: 'note: z.string().max(3).optional()', by: "['shop']" });
+  const next = shop({ fee: '2 * cents', sent: '-cents', fits: '!order.note', by: "['shop']" });
   expect(await team.deploy(next)).toMatch(served('totals: changed, version 1 to 2', 'stream.sending: changed'));
   expect(await team.ask('views/all/entries/all?consistency=stale')).toEqual({ n: 10 });
   expect(await team.ask('views/orders')).toMatchObject({ by: [['shop']] });
@@ -69,7 +69,7 @@ test.each([
   [
     'a timer',
     shop({
-      more: 'setInterval(() => undefined, 1e6).unref(); if (process.argv[1].includes("trial")) setInterval(() => undefined, 1e6);',
+      more: 'if (process.argv[1].includes("trial")) setInterval(() => undefined, 1e6);',
     }),
     'leaves a timer behind',
   ],
@@ -107,7 +107,7 @@ test('a release that is cancelled shows none of its views meanwhile, and names t
   for (let n = 0; n < 100; n++) await team.append('orders', { key: `slow-${n}`, value: { shop: 'y', cents: 0 } });
   team.write(
     shop({
-      more: `export const extra = topic('extra', { value: z.int() });\nexport const slow = table(orders).map(() => { ${slow} return 1; }).view({ name: 'slow', version: 1 });`,
+      more: `export const extra = topic('extra', { value: schemaOf() });\nexport const slow = table(orders).map(() => { ${slow} return 1; }).view({ name: 'slow', version: 1 });`,
     }),
   );
   const isBuilding = ({ state, reports }: Release): boolean => state === 'staged' && reports[0]?.step === 'building';

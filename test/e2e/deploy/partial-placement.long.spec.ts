@@ -6,8 +6,8 @@ const team = new DeployingTeam();
 afterAll(() => team.stop());
 
 const shop = (factor: number, partitions = 3): string => `
-export const payments = topic('payments', { events: { paid: z.object({ cents: z.int() }) }, partitions: ${partitions}, copies: 1 });
-export const published = topic('published', { value: z.object({ n: z.int() }), copies: 1 });
+export const payments = topic('payments', { events: { paid: schemaOf() }, partitions: ${partitions}, copies: 1 });
+export const published = topic('published', { value: schemaOf(), copies: 1 });
 export const totals = fold(payments, { name: 'totals', version: 1, initial: 0, on: (n, { cents }) => n + ${factor} * cents });
 export const all = table(totals).aggregate({ n: sum((n) => n) }).view({ name: 'all', version: 1, publishTo: 'published' });`;
 

@@ -7,11 +7,11 @@ import { DeployingTeam } from './deploying-team.js';
 
 const team = new DeployingTeam();
 const shop = (factor: number): string => `
-export const payments = topic('payments', { events: { paid: z.object({ cents: z.int() }) } });
+export const payments = topic('payments', { events: { paid: schemaOf() } });
 export const totals = fold(payments, { name: 'totals', version: 1, initial: 0, on: (n, { cents }) => n + ${factor} * cents });
 export const running = events(payments)
   .fold({ initial: 0, on: (n, { cents }, { emit }) => (emit(n + ${factor} * cents), n + ${factor} * cents) })
-  .to(topic('sums', { value: z.int() }), { name: 'running', version: 1 });`;
+  .to(topic('sums', { value: schemaOf() }), { name: 'running', version: 1 });`;
 const pay = (): Promise<unknown> => team.append('payments', { key: 'ann', type: 'paid', value: { cents: 1 } });
 const untilStates = (state: number): Promise<void> =>
   untilTrue(`the states ${state}`, async () =>
