@@ -28,12 +28,16 @@ export class HostBackups implements ViewBackups {
   }
 
   async offerSnapshots({ topic, topicId, partition, from }: Request<'offerSnapshots'>): Promise<OfferedSnapshot[]> {
+    const { views } = this.options;
+    // Such a host may lack views, and the backup would then lack their states in silence.
+    const whyBehind = views.whyBehind();
+    if (whyBehind !== null) throw new TidelineError('not-ready', whyBehind);
     const offered = new Map<string, OfferedSnapshot>();
     const offer = (entry: SnapshotEntry, hasArchive: boolean): void => {
       this.store.keepForReader(entry);
       offered.set(entry.view, { ...entry, hasArchive });
     };
-    for (const view of [...this.options.views.values()].filter((each) => each.topicId === topicId)) {
+    for (const view of [...views.values()].filter((each) => each.topicId === topicId && !views.isStaged(each))) {
       const start = view.starts.get(partition);
       if (start === undefined) throw new TidelineError('not-ready', `${topic}/${partition} is on other nodes`);
       const entry = await this.snapshotOf(start, from);

@@ -1,7 +1,7 @@
 import { TidelineError, viewNameOf } from '#kernel';
 import type { TidelineOptions } from '#platform';
 import type { HostedCode } from '#view-files';
-import { PlannedViews, firstTopicOf, type DeclaredTopic, type ProjectionDefinition } from '#views';
+import { PlannedViews, StreamDefinition, firstTopicOf, type DeclaredTopic, type ProjectionDefinition } from '#views';
 import { versionsByName } from './projections/projection-versions.js';
 import { assertAgreement } from './topic-creation.js';
 
@@ -59,3 +59,21 @@ const carryOver = (
   if (earlier?.migration?.keepsStates === true) earlier.carryOver(earlier.standInFor(earlier.migration.from.version));
   definition.carryOver(earlier ?? standIn);
 };
+
+/**
+ * Returns the earlier versions of the changed streams. Only a running version can tell where it has stopped sending, so each runs until it
+ * has handed over. A stream that had been removed has no earlier code any more, and its present code stands in for that.
+ */
+export const giversOf = (before: PlannedViews, { views, versions }: PlannedCode): ProjectionDefinition[] =>
+  views.projections.flatMap((next) => {
+    const isOnlyVersion = views.projections.every((each) => each === next || each.name !== next.name);
+    if (!(next instanceof StreamDefinition) || !isOnlyVersion) return [];
+    const [earlier] = before.projections
+      .filter(({ name }) => name === next.name)
+      .toSorted((a, b) => b.version - a.version);
+    if (earlier !== undefined) return earlier.version < next.version && earlier.topic === next.topic ? earlier : [];
+    const { wasRemoved = false, before: version } = versions[next.name] ?? {};
+    const { options } = next.stream;
+    if (!wasRemoved || options.migrate !== undefined) return [];
+    return new StreamDefinition({ ...next.stream, options: { ...options, version } });
+  });

@@ -15,7 +15,7 @@ import {
   type ViewBoundary,
 } from '#views';
 import { isOpen } from './partition/hosted-view.js';
-import { firstTopicsOf, plannedViewsOf, projectionsOf, type PlannedCode } from './planned-code.js';
+import { firstTopicsOf, giversOf, plannedViewsOf, projectionsOf, type PlannedCode } from './planned-code.js';
 import { databaseFaultsOf } from './release-database.js';
 import {
   joinedProgress,
@@ -252,21 +252,8 @@ export class ViewCodeHost extends CodeHost {
     host.hosted.assigned = versions;
     this.next = this.faultSinceMs = host.memory.giveWay = null;
     super.serve();
-    // A stream's earlier version hands it over. After a restart, that version may not run yet.
-    const givers = before.projections.filter(isStream).filter((stream) => {
-      const successors = views.projections.filter(({ name }) => name === stream.name);
-      const isNewest = before.projections.every(
-        ({ name, version }) => name !== stream.name || version <= stream.version,
-      );
-      return (
-        isNewest &&
-        successors.length === 1 &&
-        successors[0].version > stream.version &&
-        successors[0].topic === stream.topic
-      );
-    });
     host.hosted.isSending = true;
-    host.changeProjections([], views, givers);
+    host.changeProjections([], views, giversOf(before, this.serving));
     this.supervise([]);
     this.begin();
   }

@@ -116,9 +116,9 @@ export class NodeCode {
     );
   }
 
-  private note({ views, versions, highest, codeHash }: LoadedCode): void {
+  private note({ views, versions, removed, highest, codeHash }: LoadedCode): void {
     if (this.isNoted)
-      writeCodeNote(this.node.machine.fs, this.node.options.dataDir, { views, versions, highest, codeHash });
+      writeCodeNote(this.node.machine.fs, this.node.options.dataDir, { views, versions, removed, highest, codeHash });
   }
 
   close(): void {

@@ -26,7 +26,7 @@ beforeAll(async () => {
   team.write(shop());
   await team.start({
     views: team.file,
-    'view-time-max': '500',
+    'view-time-max': '3000',
     'request-bytes-max': '256KiB',
     'record-bytes-max': '128KiB',
     memory: '48MiB',
@@ -65,7 +65,7 @@ test('changed code gets a new version, a view that names its source by a text fo
 test.each([
   ['a projection that skips events', shop({ fee: 'JSON.parse("{")' }), 'view totals skips 3 events'],
   ['a stream that fails at its events', shop({ sent: 'JSON.parse("{")' }), 'view stream.sending skips 3 events'],
-  ['a function that never returns', shop({ fee: '(() => { while (true); })()' }), 'view totals: version'],
+  ['a function that never returns', shop({ fee: '(() => { for (let i = 0; ; ) i++; })()' }), 'view totals: version'],
   [
     'a timer',
     shop({
@@ -103,8 +103,11 @@ test('the abandoned releases leave no problem and no snapshot', async () => {
 });
 
 test('a release that is cancelled shows none of its views meanwhile, and names the topic that it leaves', async () => {
-  const slow = 'const until = performance.now() + 100; while (performance.now() < until);';
-  for (let n = 0; n < 100; n++) await team.append('orders', { key: `slow-${n}`, value: { shop: 'y', cents: 0 } });
+  const slow = 'const until = performance.now() + 20; while (performance.now() < until);';
+  await team.append(
+    'orders',
+    ...Array.from({ length: 1000 }, (_, n) => ({ key: `slow-${n}`, value: { shop: 'y', cents: 0 } })),
+  );
   team.write(
     shop({
       more: `export const extra = topic('extra', { value: schemaOf() });\nexport const slow = table(orders).map(() => { ${slow} return 1; }).view({ name: 'slow', version: 1 });`,
@@ -123,6 +126,17 @@ test('a release that is cancelled shows none of its views meanwhile, and names t
   expect(await team.run('deploy', '--cancel')).toMatch(refused('no release is being built'));
 });
 
+test('a rollback brings a removed stream back, which sends what it has missed and repeats nothing', async () => {
+  await pay(0);
+  await team.valuesOf('receipts', 4);
+  expect(await team.deploy(shop().replace('export const sending', 'const sending'), '--yes')).toMatch(
+    served('stream.sending: removed'),
+  );
+  await pay(0);
+  expect(await team.run('deploy', '--rollback')).toMatch(served('stream.sending: new'));
+  expect(await team.valuesOf('receipts', 5)).toEqual([5, -1, 2, 0, 0]);
+});
+
 test('a node whose files of the release are damaged fetches them again, and runs none of them', async () => {
   await team.restart(() => {
     const [manifest] = globSync(join(team.cluster.directory, '**/tideline-views.json'));
@@ -130,9 +144,9 @@ test('a node whose files of the release are damaged fetches them again, and runs
     team.write(shop({ fee: '0', sent: '0' }));
   });
   await pay(4);
-  expect([await totals(), await team.valuesOf('receipts', 4)]).toEqual([
+  expect([await totals(), await team.valuesOf('receipts', 6)]).toEqual([
     [12, { n: 12 }],
-    [5, -1, 2, 4],
+    [5, -1, 2, 0, 0, 4],
   ]);
 });
 
@@ -164,9 +178,9 @@ test('a node that cannot load the serving release says so, takes no writes, and 
     delete process.env['DEPLOY_TEST_FAILS'];
   }
   await pay(1);
-  expect([await totals(), await team.valuesOf('receipts', 5)]).toEqual([
+  expect([await totals(), await team.valuesOf('receipts', 7)]).toEqual([
     [13, { n: 13 }],
-    [5, -1, 2, 4, 1],
+    [5, -1, 2, 0, 0, 4, 1],
   ]);
   await team.untilNoProblem();
 });

@@ -1,3 +1,5 @@
+import { globSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { untilTrue } from '../../support/until-true.js';
 import { DeployingTeam, refused, served } from './deploying-team.js';
@@ -5,6 +7,7 @@ import { DeployingTeam, refused, served } from './deploying-team.js';
 /* The tests are the steps of one application's life, so each begins where the one before has ended. */
 
 const team = new DeployingTeam();
+const backup = join(team.folder, 'backup');
 const PLAIN = 'version: 1, initial: 0, on: { paid: (n, { cents }) => n + FEE }';
 const MIGRATED = `version: 2, initial: { n: 0 }, on: { paid: ({ n }, { cents }) => ({ n: n + FEE }) },
   migrate: { from: fold(payments, { name: 'totals', ${PLAIN} }), state: (n) => ({ n }) }`;
@@ -33,6 +36,7 @@ beforeAll(async () => {
     await team.append('payments', { key: 'bob', type: 'tick', value: {} });
     return (await client.extent('payments')).firstOffset > lastOffset;
   }).finally(() => client.close());
+  expect(await team.run('backup', backup)).toMatch(/exit 0$/);
 });
 afterAll(() => team.stop());
 
@@ -68,6 +72,16 @@ test('a migrate runs once, however long it stays in the code, and no rollback gi
   await team.restart();
   expect(await read()).toEqual([{ n: 218 }, { n: 218, kinds: 4 }]);
   await team.untilNoProblem();
+});
+
+test('a backup that was begun before those releases restores their states, with the code', async () => {
+  const [dataDir] = globSync(join(team.cluster.directory, '*/releases')).map(dirname);
+  expect(await team.run('backup', backup)).toMatch(/exit 0$/);
+  await team.cluster.launcher.stop();
+  rmSync(dataDir, { recursive: true });
+  expect(await team.run('restore', backup, '--data-dir', dataDir)).toMatch(/exit 0$/);
+  await team.cluster.launcher.start();
+  expect(await read()).toEqual([{ n: 218 }, { n: 218, kinds: 4 }]);
 });
 
 test('--forget begins again with the retained events', async () => {

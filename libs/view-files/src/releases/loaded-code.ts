@@ -14,9 +14,17 @@ export const NO_FILES: LoadedCode = { ...NO_CODE, definitions: [], topics: [], c
 /** @throws TidelineError `bad-option` */
 export const codeOfRelease = (
   loaded: LoadedDeclarations,
-  { versions, highest }: Assignment,
+  { versions, removed, highest }: Assignment,
   release: Proposal,
 ): LoadedCode => {
   const views = versionedViewsOf(loaded.definitions);
-  return { ...loaded, definitions: withVersions(loaded.definitions, versions), views, versions, highest, release };
+  return {
+    ...loaded,
+    definitions: withVersions(loaded.definitions, versions),
+    views,
+    versions,
+    removed,
+    highest,
+    release,
+  };
 };

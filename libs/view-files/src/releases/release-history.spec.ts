@@ -22,6 +22,7 @@ const assigned = (number: number, totals = number): ReleaseRecord => ({
   type: 'assigned',
   number,
   versions: {},
+  removed: {},
   highest: { totals },
   changes: [],
 });

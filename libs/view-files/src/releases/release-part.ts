@@ -140,6 +140,7 @@ export class ReleasePart {
     const last: VersionedCode = {
       views: serving?.proposal.id === current.release?.id ? current.views : [],
       versions: (serving?.assignment ?? current).versions,
+      removed: (serving?.assignment ?? current).removed,
       highest: (lastAssignment ?? current).highest,
     };
     const names = views.map(({ name }) => name);

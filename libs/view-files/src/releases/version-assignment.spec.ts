@@ -65,11 +65,12 @@ test.each<[Partial<VersionedView>, Partial<VersionedView>, StartRule, string]>([
   expect(() => assign(first, change, rule)).toThrow(reason);
 });
 
-test('a view never gets a version again, even after it was removed', () => {
+test('a view that was removed comes back after the version that it had', () => {
   const first = assignVersions([FIRST], NO_CODE, declaredRule);
-  const removed = assignVersions([], { ...first, views: [FIRST] }, declaredRule);
-  expect(assignVersions([FIRST], { ...removed, views: [] }, declaredRule).versions['totals']).toMatchObject({
-    version: 3,
-    before: 0,
-  });
+  const without = assignVersions([], { ...first, views: [FIRST] }, declaredRule);
+  const { versions, removed } = assignVersions([FIRST], { ...without, views: [] }, released('trimmed', 'keepStates'));
+  expect([versions['totals'], removed]).toEqual([
+    expect.objectContaining({ version: 3, before: 2, start: 'carried', wasRemoved: true }),
+    {},
+  ]);
 });

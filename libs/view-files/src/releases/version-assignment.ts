@@ -4,6 +4,8 @@ import { codeChangeOf, type AssignedVersion, type AssignedVersions, type Version
 
 export interface Assignment {
   readonly versions: AssignedVersions;
+  /** The last versions of the views that have been removed. Their snapshots stay, since a rollback may bring them back. */
+  readonly removed: AssignedVersions;
   /** The highest version that each view has ever had, also in an abandoned release. Its start records and bookmarks are still in the logs. */
   readonly highest: Readonly<Record<string, number>>;
 }
@@ -36,7 +38,7 @@ export const assignVersions = (views: readonly VersionedView[], last: VersionedC
   const highest = new Map(Object.entries(last.highest));
   const versions = views.map((view): [string, AssignedVersion] => {
     const { name, declared, migratesFrom } = view;
-    const before = ownOf(last.versions, name);
+    const before = ownOf(last.versions, name) ?? ownOf(last.removed, name);
     const was = last.views.find((each) => each.name === name);
     const start = before ? rule({ view, was, before, code: changeBetween(was, view) }) : 'declared';
     if (start === null) return [name, { ...before!, declared }];
@@ -44,12 +46,20 @@ export const assignVersions = (views: readonly VersionedView[], last: VersionedC
     highest.set(name, version);
     const inherited = start === 'carried' || view.kind === 'stream' ? (before?.migratedAt ?? 0) : 0;
     const migratedAt = start === 'declared' && migratesFrom !== null ? declared : inherited;
-    return [name, { declared, version, before: before?.version ?? 0, start, migratedAt }];
+    const absence = Object.hasOwn(last.removed, name) && ({ wasRemoved: true } as const);
+    return [name, { declared, version, before: before?.version ?? 0, start, migratedAt, ...absence }];
   });
-  return { versions: Object.fromEntries(versions), highest: Object.fromEntries(highest) };
+  const removed = Object.entries({ ...last.removed, ...last.versions }).filter(
+    ([name]) => !views.some((view) => view.name === name),
+  );
+  return {
+    versions: Object.fromEntries(versions),
+    removed: Object.fromEntries(removed),
+    highest: Object.fromEntries(highest),
+  };
 };
 
-export const NO_CODE: VersionedCode = { views: [], versions: {}, highest: {} };
+export const NO_CODE: VersionedCode = { views: [], versions: {}, removed: {}, highest: {} };
 
 /** The rule of `--views`: the author raises the versions. */
 export const declaredRule: StartRule = ({ view, before }) => (view.declared === before.declared ? null : 'declared');

@@ -19,6 +19,8 @@ export interface AssignedVersion {
   readonly start: 'declared' | 'log' | 'retained' | 'carried';
   /** The declared version whose `migrate` has last changed the form of the states, or 0. Code of a lower version cannot read them. */
   readonly migratedAt: number;
+  /** Present if the view had been removed, so that no host still runs the version before. */
+  readonly wasRemoved?: true;
 }
 
 /** The keys are the names of views. */
