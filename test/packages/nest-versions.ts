@@ -155,9 +155,10 @@ export const describeNestVersions = (installations: Installations): void => {
     test('compile the examples of the pages on topics, views and streams', async () => {
       const runner =
         'declare const expect: <Value>(actual: Value) => { toEqual(expected: Value): void; toMatchObject(part: object): void };';
+      const releases = ['docs/changing.md', 'docs/schemas.md'].flatMap((page) => snippetsOf(page, 'ts'));
       const programs = {
         ...Object.fromEntries(PROGRAM_PAGES.map((page) => [`${page}.ts`, programOf(page)])),
-        ...Object.fromEntries(snippetsOf('docs/changing.md', 'ts').map((code, i) => [`release-${i}.ts`, code])),
+        ...Object.fromEntries(releases.map((code, i) => [`release-${i}.ts`, code])),
         'streams.ts': [runner, streamsCode()].join('\n'),
       };
       const files = Object.keys(programs);
@@ -168,17 +169,14 @@ export const describeNestVersions = (installations: Installations): void => {
       ).resolves.toBeUndefined();
     });
 
-    test('release the second version of docs/changing.md', async () => {
+    test('deploy both releases of docs/changing.md', async () => {
       const [first, startNode, write, second, read] = blocksOf('docs/changing.md');
-      for (const [release, commands] of [
-        [first, write],
-        [second, read],
-      ]) {
-        await reader.stop();
-        reader.save(release);
-        await reader.startNode(startNode.code);
-        await reader.type(commands);
-      }
+      await reader.startNode(startNode.code);
+      reader.save(first);
+      await reader.type(write);
+      reader.save(second);
+      // The command polls, so it may miss a step of the node.
+      await reader.type(read, { ignoring: /^node 1: .*\n/gm });
       rmSync(join(project, 'views.ts'));
     });
 

@@ -64,10 +64,11 @@ export class PageReader {
     return (await running.catch(({ message, stdout }) => Promise.reject(new Error(`${message}${stdout}`)))).stdout;
   }
 
-  /** Runs each command of the block, and expects it to print the lines below it. */
-  async type(block: Block): Promise<void> {
+  /** Runs each command of the block, and expects it to print the lines below it. `ignoring` matches what differs from run to run. */
+  async type(block: Block, { ignoring }: { readonly ignoring?: RegExp } = {}): Promise<void> {
+    const steady = (text: string): string => (ignoring ? text.replaceAll(ignoring, '') : text).trim();
     for (const { command, printed } of stepsOf(block))
-      expect([command, (await this.run(command)).trim()]).toEqual([command, printed]);
+      expect([command, steady(await this.run(command))]).toEqual([command, steady(printed)]);
   }
 
   startNode(command: string): Promise<void> {

@@ -41,7 +41,7 @@ const addAndRemoveNode: Chore = async (operator) => {
   await operator.remove(operator.shuffled(operator.nodes)[0]);
 };
 
-/** Follows docs/changing.md#versions. The old version stays registered until all nodes have switched, and goes with their next start. */
+/** Follows docs/rolling-restarts.md#while-a-version-is-built. The old version stays registered until all nodes have switched, and goes with their next start. */
 const raiseVersion: Chore = async (operator) => {
   const version = operator.release.versions.at(-1)! + 1;
   operator.release = { ...operator.release, versions: [version - 1, version] };

@@ -61,7 +61,7 @@ export class Life {
     return topics.filter((_, i) => extents[i].firstOffset <= 1);
   }
 
-  /** A burst of bad events fixes `balances` under its version, which the status reports until that is raised (docs/changing.md#versions). */
+  /** A burst of bad events fixes `balances` under its version, which the status reports until that is raised (docs/rolling-restarts.md#raising-versions). */
   private async statusProblems(): Promise<Findings> {
     const { problems } = await this.operator.ask<Cluster>('cluster status');
     const isFixed = this.operator.release.format > 0;

@@ -14,7 +14,7 @@ import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 type Issues = ValueTopic<z.ZodType<Record<string, string>, Record<string, string>>>;
 
-const RELEASES = snippetsOf('docs/changing.md', 'ts').filter((code) => code.includes("topic('issues'"));
+const RELEASES = snippetsOf('docs/schemas.md', 'ts').filter((code) => code.includes("topic('issues'"));
 const [old, both, renamed] = RELEASES.map((text): Issues => {
   const module = { exports: {} as { issues: Issues } };
   const { code } = transformSync(text, { loader: 'ts', format: 'cjs' });
@@ -96,7 +96,7 @@ test('a node with a misspelt field starts, and logs that once', async () => {
   }
 });
 
-test('old and new instances list and update side by side during the rename of docs/changing.md', async () => {
+test('old and new instances list and update side by side during the rename of docs/schemas.md', async () => {
   const update = (issues: Issues, changes: Record<string, string>): Promise<unknown> =>
     node.client.topic(issues).update('1', (issue) => ({ ...issue, ...changes }));
   /** Expects that each of the releases reads this state, and lists the issue under it. */
