@@ -17,6 +17,7 @@ import { Overview } from './pages/overview';
 import { DeadLettersPage } from './pages/dead-letters';
 import { Projections } from './pages/projections';
 import { failedChecksText } from './pages/readiness';
+import { Releases } from './pages/releases';
 import { Snapshots } from './pages/snapshots';
 import { TopicPage, Topics } from './pages/topics';
 import { Users } from './pages/users';
@@ -67,6 +68,8 @@ const Page = (): JSX.Element => {
       return <Archive />;
     case 'cluster':
       return <ClusterPage />;
+    case 'releases':
+      return <Releases />;
     case 'users':
       return <Users />;
     default:

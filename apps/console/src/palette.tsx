@@ -16,6 +16,7 @@ export const PAGES: readonly (readonly [string, readonly string[]])[] = [
   ['Groups', ['groups']],
   ['Archive', ['archive']],
   ['Cluster', ['cluster']],
+  ['Releases', ['releases']],
   ['Users', ['users']],
 ];
 

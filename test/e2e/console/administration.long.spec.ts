@@ -65,6 +65,12 @@ withBrowser('the console for operators', () => {
     }
   });
 
+  test('says how to turn deploys on, on a node that takes no releases', async () => {
+    const page = await console.open('#/releases');
+    expect(await page.getByLabel('Command that starts a node').innerText()).toBe('npx tideline start --deploys');
+    expect(await page.getByRole('alert').count()).toBe(0);
+  });
+
   test('asks before it drains, removes or replaces a node, and shows progress and problems', async () => {
     let cluster: object = CLUSTER;
     const requests: string[] = [];

@@ -81,10 +81,10 @@ export interface Console {
   stop(): Promise<void>;
 }
 
-/** Starts one node and one browser for all tests of a file. `program` is the node's file in this folder. */
-export const startConsole = async (program = 'node'): Promise<Console> => {
+/** Starts one node and one browser for all tests of a file. `program` is the node's file in this folder, and `flags` are further options. */
+export const startConsole = async (program = 'node', flags: readonly string[] = []): Promise<Console> => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-console-'));
-  const options = ['--data-dir', directory, '--log-level', 'error', '--topics', 'orders:4'];
+  const options = ['--data-dir', directory, '--log-level', 'error', '--topics', 'orders:4', ...flags];
   // The environment is empty, so that the tests' variables do not configure the node.
   const node = await startNodeProcess([programOf(program), ...options], { env: {} });
   const { url } = node;
