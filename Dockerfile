@@ -4,7 +4,9 @@
 #   docker exec CONTAINER tideline cluster status
 # Options come as flags or as TIDELINE_* variables; see docs/operations.md.
 #
-# To add your views, run this in your application:
+# With TIDELINE_DEPLOYS=true, this image takes your views from `tideline deploy`. That needs users and TLS: see deploy/compose-deploys.yml.
+#
+# To put your views into an image instead, run this in your application:
 #   npx tideline bundle src/views.ts
 # Then build an image of your own there:
 #   FROM tideline

@@ -3,6 +3,8 @@
 #   docker compose up --build        then: curl -X PUT 127.0.0.1:7400/v1/views/default/entries/hello -d world
 #   TOPICS=orders:4 VIEWS=/PATH/OF/views-bundle docker compose up --build      with the result of `tideline bundle`
 #
+# To release views with `tideline deploy` instead, add deploy/programs-deploys.yml.
+#
 # If your topics follow or fill a PostgreSQL, put TIDELINE_POSTGRES=postgres://tideline:PASSWORD@HOST/DATABASE into .env beside this file.
 #
 # The log nodes found the cluster together at their first start. Containers reach each other over the compose network, where nothing asks for credentials (TIDELINE_INSECURE);

@@ -3,6 +3,8 @@
 #   docker compose -f deploy/compose.yml up --build
 #   TOPICS=orders:4 VIEWS=/PATH/OF/views-bundle docker compose -f deploy/compose.yml up --build      with the result of `tideline bundle`
 #
+# To release views with `tideline deploy` instead, add compose-deploys.yml.
+#
 # If your topics follow or fill a PostgreSQL, put TIDELINE_POSTGRES=postgres://tideline:PASSWORD@HOST/DATABASE into .env beside this file.
 #
 # Nothing asks for credentials, so ports are published only to this machine. The nodes advertise their names: Kafka and TypeScript clients

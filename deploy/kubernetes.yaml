@@ -96,6 +96,8 @@ spec:
             # A bundle without packages can also be at /views: kubectl create configmap tideline-views --from-file=views-bundle
             # After a change of that: kubectl rollout restart statefulset/tideline
             - { name: TIDELINE_VIEWS, value: '' }
+            # With 'true', the nodes take the releases of `tideline deploy`. Whoever may deploy can then run any code in these pods, and read /secrets.
+            - { name: TIDELINE_DEPLOYS, value: 'false' }
             # The database that topics follow or fill. A secret without this key leaves the variable unset.
             - name: TIDELINE_POSTGRES
               valueFrom: { secretKeyRef: { name: tideline, key: postgres-url, optional: true } }

@@ -71,11 +71,12 @@ const IMAGE_VARIABLES: Variables = Object.fromEntries(
 
 const [, LINKED_PROGRAM, LINKED_NAME] = /ln -s \/app\/(\S+) \/usr\/local\/bin\/(\S+)/.exec(dockerfile)!;
 
-let application: Repository | undefined;
-afterAll(() => application?.remove());
+const applications = new Map<boolean, Repository>();
+afterAll(() => applications.forEach((application) => application.remove()));
 
-/** Follows the Dockerfile's instructions, in an application that leaves a timer running. */
-const bundleOfViews = (): string => {
+/** Follows the Dockerfile's instructions. `--views` takes an application that leaves a timer running, and a release does not. */
+const bundleOfViews = ({ leavesTimer }: { readonly leavesTimer: boolean }): string => {
+  let application = applications.get(leavesTimer);
   if (application === undefined) {
     application = new Repository({
       'tsconfig.json': { compilerOptions: { paths: { '@app/shared': ['./libs/shared'] } } },
@@ -83,9 +84,10 @@ const bundleOfViews = (): string => {
       'libs/shared/index.ts': `import { number, nullish, object, parse, string } from 'valibot';
 export const user = object({ email: string() });
 export const next = (count: unknown) => parse(nullish(number(), 0), count) + 1;
-setInterval(() => undefined, 1000);`,
+${leavesTimer ? 'setInterval(() => undefined, 1000);' : ''}`,
       'node_modules/valibot': `-> ${resolve('node_modules/valibot')}`,
     });
+    applications.set(leavesTimer, application);
     const words = /npx tideline (bundle .*)/.exec(dockerfile)![1].split(' ');
     const said = execFileSync(process.execPath, [resolve(LINKED_PROGRAM), ...words], {
       cwd: application.root,
@@ -135,7 +137,8 @@ class Engine {
   private mount({ mounts }: Pick<Container, 'mounts'>): (value: string) => string {
     const folderOf = (path: string): string => join(this.folder, 'volumes', mounts[path]);
     for (const path of Object.keys(mounts)) mkdirSync(folderOf(path), { recursive: true });
-    if ('/views' in mounts) cpSync(bundleOfViews(), folderOf('/views'), { recursive: true });
+    if ('/views' in mounts) cpSync(bundleOfViews({ leavesTimer: true }), folderOf('/views'), { recursive: true });
+    if ('/release' in mounts) cpSync(bundleOfViews({ leavesTimer: false }), folderOf('/release'), { recursive: true });
     if ('/secrets' in mounts) {
       // The manual's certificate is its own authority.
       writeFileSync(
@@ -253,9 +256,9 @@ const tryDeployment = async ({ nodes, probes, credentials, preStop, backup, rest
 
 const composeServices = (file: string, given: Variables = {}) => {
   const text = readFileSync(file, 'utf8').replaceAll(
-    /\$\{(\w+):([-+])([^}]*)\}/g,
+    /\$\{(\w+):([-+?])([^}]*)\}/g,
     (_all, name: string, sign: string, word: string) =>
-      sign === '-' ? (given[name] ?? word) : name in given ? word : '',
+      sign === '+' ? (name in given ? word : '') : (given[name] ?? word),
   );
   return parse(text, { merge: true }).services as Record<
     string,
@@ -270,6 +273,17 @@ const composeServices = (file: string, given: Variables = {}) => {
   >;
 };
 
+/** Returns the services of a Compose file after a second file has added its variables and volumes. */
+const overriddenServices = (file: string, override: string): ReturnType<typeof composeServices> => {
+  const given = { SECRETS: './secrets', TIDELINE_PASSWORD: PASSWORD };
+  const services = composeServices(file, given);
+  for (const [name, { environment, volumes = [] }] of Object.entries(composeServices(override, given))) {
+    Object.assign(services[name].environment, environment);
+    services[name].volumes = [...(services[name].volumes ?? []), ...volumes];
+  }
+  return services;
+};
+
 const containerOf = ({
   environment,
   volumes = [],
@@ -279,7 +293,7 @@ const containerOf = ({
 });
 
 /** Returns the services of a Compose file that start with these variables, and have this option. */
-const servicesWith = (option: 'views' | 'postgres', file: string, given: Variables): string[] =>
+const servicesWith = (option: 'views' | 'postgres' | 'deploys', file: string, given: Variables): string[] =>
   Object.entries(composeServices(file, given)).flatMap(([name, service]) => {
     if (service.image !== 'tideline' || service.entrypoint !== undefined) return [];
     const app = (service.command?.[0].split('/')[2] ?? 'standalone') as AppName;
@@ -352,6 +366,62 @@ onLinux('the gateway of docker-compose.yml checks writes, and reads the views of
   expect(await client.view('writes').get('k')).toBe(1);
 });
 
+const ADMIN = { tls: { ca }, user: 'admin', password: PASSWORD };
+
+/** Waits for the containers, deploys the bundle from the command line's container, and reads its view through the last container. */
+const tryRelease = async (engine: Engine, started: ReadonlyMap<string, TestProcess>, cli: Job): Promise<void> => {
+  for (const [host, child] of started)
+    await child.until(async () => {
+      const address = engine.addressOf(host, 7400);
+      return (await answers(`https://${address}/readyz`)) || answers(`http://${address}/readyz`);
+    });
+  await engine.run({ ...cli, mounts: { ...cli.mounts, '/release': 'release' } });
+  const addresses = [engine.addressOf([...started.keys()].at(-1)!, 7401)];
+  await expect(TidelineClient.connect({ addresses, tls: { ca } })).rejects.toMatchObject({ code: 'unauthorized' });
+  const client = await TidelineClient.connect({ addresses, timeoutMs: 30_000, ...ADMIN });
+  cleanUps.push(() => client.close());
+  await expect(client.set('users', 'bob', '{"email":5}')).rejects.toThrow(/email/);
+  await client.set('default', 'k', '1');
+  expect(await client.view('writes').get('k')).toBe(1);
+};
+
+/** The command line of deploy/compose-deploys.yml, with the manual's command. */
+const deployJob = (): Job => {
+  const { cli } = overriddenServices('deploy/compose.yml', 'deploy/compose-deploys.yml');
+  const [, words] = /^docker compose run .*:\/release:ro cli (.*)/m.exec(readFileSync('docs/operations.md', 'utf8'))!;
+  return { ...containerOf(cli), command: [...cli.entrypoint!, ...words.split(' ')] };
+};
+
+test('the Compose files take no releases by themselves', () => {
+  for (const file of ['docker-compose.yml', 'deploy/compose.yml'])
+    expect(servicesWith('deploys', file, {})).toEqual([]);
+});
+
+onLinux('with deploy/compose-deploys.yml, the nodes ask for credentials and take a release', async () => {
+  const { cli: _cli, ...services } = overriddenServices('deploy/compose.yml', 'deploy/compose-deploys.yml');
+  const nodes = Object.entries(services).map(([host, service]) => ({ host, ...containerOf(service) }));
+  const { basePort, release } = await reservePorts(nodes.length);
+  cleanUps.push(release);
+  const engine = new Engine(nodes, basePort);
+  await tryRelease(engine, new Map(nodes.map((node) => [node.host, engine.startNode(node)])), deployJob());
+});
+
+onLinux('with deploy/programs-deploys.yml, the programs ask for credentials and take a release', async () => {
+  const services = overriddenServices('docker-compose.yml', 'deploy/programs-deploys.yml');
+  const containers = ['log-1', 'materializer-1', 'gateway'].map((host) => ({ host, ...containerOf(services[host]) }));
+  const { basePort, release } = await reservePorts(containers.length);
+  cleanUps.push(release);
+  const engine = new Engine(containers, basePort);
+  const started = containers.map((each): [string, TestProcess] => {
+    const replaced: Variables =
+      'TIDELINE_CATALOG_URL' in each.variables ? { TIDELINE_CATALOG_URL: 'sqlite::memory:' } : {};
+    return [each.host, engine.startProgram(each, services[each.host].command!, replaced)];
+  });
+  const job = deployJob();
+  const variables = { ...job.variables, TIDELINE_ADDRESS: 'gateway:7401' };
+  await tryRelease(engine, new Map(started), { ...job, variables });
+});
+
 const resources = ['', '-backup', '-restore'].flatMap((name) =>
   parseAllDocuments(readFileSync(`deploy/kubernetes${name}.yaml`, 'utf8')).map((one) => one.toJS()),
 );
@@ -407,6 +477,17 @@ test("pods take the database's URL from an optional key of the secret, which the
   expect(readFileSync('docs/operations.md', 'utf8')).toContain('--from-file=postgres-url');
 });
 
+test('pods take releases only when asked, and then have what that needs', () => {
+  const { variables } = containerOfPod('tideline-0', resourceOf('StatefulSet').spec.template.spec);
+  const optionsOf = (env: Variables) => loadOptions({ app: 'standalone', argv: [], env, readFile: () => '' });
+  expect(optionsOf(variables).deploys).toBe(false);
+  expect(optionsOf({ ...variables, TIDELINE_DEPLOYS: 'true' })).toMatchObject({
+    deploys: true,
+    insecure: false,
+    joinSecretFile: '/secrets/join-secret',
+  });
+});
+
 test("pods accept the Service's names in other namespaces, which the manual's certificate has", () => {
   const { variables: env } = containerOfPod('tideline-0', resourceOf('StatefulSet').spec.template.spec);
   expect(loadOptions({ app: 'standalone', argv: [], env, readFile: () => '' }).allowedHosts).toEqual([
@@ -440,7 +521,7 @@ onLinux(
     await tryDeployment({
       nodes,
       probes: ['startupProbe', 'livenessProbe', 'readinessProbe'].map((name) => container[name].httpGet),
-      credentials: { tls: { ca }, user: 'admin', password: PASSWORD },
+      credentials: ADMIN,
       preStop: container.lifecycle.preStop.exec.command,
       backup: [containerOfPod('backup', resourceOf('CronJob').spec.jobTemplate.spec.template.spec)],
       restore: containerOfPod('restore', resourceOf('Job').spec.template.spec),
