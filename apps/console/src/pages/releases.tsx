@@ -18,7 +18,7 @@ const Progress = ({ of: { by, step, text } }: { of: Report }): JSX.Element => (
       {/* A steady node still builds. That the next node may begin is of no use to the reader. */}
       {step === 'steady' ? 'building' : step}
     </State>{' '}
-    {text}
+    <span class="muted">{text}</span>
   </div>
 );
 
