@@ -174,8 +174,9 @@ export interface DerivedViewOptions<Row = unknown, Lookups extends string = stri
   /** Name of the view. It must differ from those of other views, and of topics. */
   readonly name: string;
   /**
-   * A whole number from 1. Raise it whenever the same sources give different rows. If a version changes the view's partitions or hosts, by
-   * another first source or by `partitioned`, reads wait until it is built; give a large view a new name instead.
+   * A whole number from 1. With `--views`, raise it whenever the same sources give different rows; `tideline deploy` and `--watch` do that
+   * themselves. If a version changes the view's partitions or hosts, by another first source or by `partitioned`, reads wait until it is
+   * built, and `tideline deploy` refuses it; give the view a new name instead.
    */
   readonly version: number;
   /**

@@ -132,8 +132,9 @@ export interface StreamOptions {
    */
   readonly name: string;
   /**
-   * A whole number from 1 to 33,554,431. Raise it whenever the same events give other records. The new version goes on where the old one
-   * stops, with its states and skipped events.
+   * A whole number from 1 to 33,554,431. A new version goes on where the old one stops, with its states and skipped events.
+   * `tideline deploy` gives changed code a new version itself, so raise this there only for a `migrate`. With `--views`, raise it whenever
+   * the same events give other records, and then:
    * - The first node with the new version builds its other views, for at most 30 seconds, and then takes over. The stream stands still for
    *   that moment. Nodes with the old version report a `handover`, and send default reads to the new one.
    * - If the new version then runs on no node for 30 seconds, the stream counts as halted. It goes on when that version or a higher one runs.
