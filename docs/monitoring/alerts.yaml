@@ -25,6 +25,7 @@ groups:
           summary: 'A node or partition replicas are missing ({{ $labels.code }})'
           description: '`tideline cluster status` lists the affected nodes and partitions, and how to fix them.'
 
+      # This covers every code without an alert of its own, such as release-missing and restart-due.
       - alert: TidelineProblem
         expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(dead-letters|halted|rejected|stalled|unbuildable)|catalog-down|memory-full|intake-(stopped|gap)|outlet-(stopped|skipped|throttled)|slot-large|index-missing"}) > 0
         for: 15m
