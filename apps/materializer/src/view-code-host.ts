@@ -1,4 +1,4 @@
-import { toTidelineError, viewNameOf } from '#kernel';
+import { toTidelineError, viewNameOf, viewVersionOf } from '#kernel';
 import type { LogPorts } from '#command-log';
 import type { Platform } from '#platform';
 import { CodeHost, DONE, tryStream, type HostedCode, type Progress, type Supervisor } from '#view-files';
@@ -94,6 +94,13 @@ export class ViewCodeHost extends CodeHost {
     host.intake?.start();
     host.outlets?.start();
     creation?.start();
+  }
+
+  override storedVersions(): ReadonlyMap<string, number> {
+    const ids = this.parts.host.held.storedIds.filter((id) => viewVersionOf(id) > 0);
+    return new Map(
+      ids.toSorted((a, b) => viewVersionOf(a) - viewVersionOf(b)).map((id) => [viewNameOf(id), viewVersionOf(id)]),
+    );
   }
 
   override earlyFaultsOf(declarations: Declarations): Promise<string[]> {

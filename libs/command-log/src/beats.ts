@@ -35,7 +35,7 @@ export interface LogCopies {
 export interface ViewCopies {
   viewCopies(): readonly ViewReport[];
   /** The names of the registered projections and derived views. */
-  readonly viewNames?: readonly string[];
+  readonly viewNames?: readonly string[] | undefined;
   /** The code by which the host answers and validates now. */
   readonly servedCode?: readonly ServedCode[];
   derivedCopies?(): readonly DerivedReport[];

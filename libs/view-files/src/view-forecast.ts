@@ -131,7 +131,14 @@ class ViewForecast {
       }
       const projection = served.projection!;
       // A release or `--watch` assigns this view's versions, so the declared ones decide nothing.
-      if (projection.declaredVersion !== undefined) return null;
+      if (projection.declaredVersion !== undefined)
+        return {
+          view,
+          action: 'not checked',
+          from,
+          to,
+          note: `a release or --watch has assigned it version ${projection.version}`,
+        };
       if (!isServing(projection)) return { view, from, to, ...afterRejection(declared, projection) };
       from = projection.version;
       const ofCode = codeFinding(declared, projection);

@@ -84,8 +84,21 @@ test('a backup that was begun before those releases restores their states, with 
   expect(await read()).toEqual([{ n: 218 }, { n: 218, kinds: 4 }]);
 });
 
+test('corrected code with --keep-states goes on at the event at which a projection has halted', async () => {
+  const counting = (on: string): string => `${shop({ fee: '100 * cents', totals: MIGRATED })}
+    export const strict = fold(payments, { name: 'strict', version: 1, from: 'latest', onError: 'halt', initial: 0, on: { paid: (n, { cents }) => ${on} } });`;
+  expect(await team.deploy(counting('(cents === 0 ? JSON.parse("{") : n + 1)'))).toMatch(served());
+  await team.append('payments', ...[1, 0, -1].map((cents) => ({ key: 'bob', type: 'paid', value: { cents } })));
+  expect(await team.get('strict', 'bob')).toMatchObject({
+    code: 'view-halted',
+    detail: expect.stringMatching(/ views\.ts:\d+/),
+  });
+  expect(await team.deploy(counting('n + 10'), '--keep-states', 'strict')).toMatch(served());
+  expect(await team.get('strict', 'bob')).toBe(21);
+});
+
 test('--forget begins again with the retained events', async () => {
-  expect(await team.deploy(shop(), '--forget', 'totals', 'sums')).toMatch(
+  expect(await team.deploy(shop(), '--yes', '--forget', 'totals', 'sums')).toMatch(
     served('totals: built from the retained events'),
   );
   await pay(1000);

@@ -1,7 +1,9 @@
+import { globSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { untilTrue } from '../../support/until-true.js';
-import { DeployingTeam } from './deploying-team.js';
+import { DeployingTeam, served } from './deploying-team.js';
 
 /* The tests are the steps of one developer's day, so each begins where the one before has ended. */
 
@@ -57,4 +59,23 @@ test('a start without --watch goes on with the assigned versions, which the logs
   await pay();
   expect([await team.get('totals', 'ann'), await team.valuesOf('sums', 4)]).toEqual([400, [1, 20, 300, 400]]);
   await team.untilNoProblem();
+});
+
+test('a first release takes no snapshots of unknown code for its own', async () => {
+  const args = team.cluster.launcher.processes[0].args as string[];
+  await team.restart(() => {
+    rmSync(globSync(join(team.cluster.directory, '*/releases'))[0], { recursive: true });
+    args.splice(
+      0,
+      args.length,
+      ...args
+        .join('\n')
+        .replace(/--views[=\n].*\n/, '')
+        .replace(/(--deploys[=\n])false/, '$1true')
+        .split('\n'),
+    );
+  });
+  expect(await team.deploy(shop(1000))).toMatch(served());
+  await pay();
+  expect([await team.get('totals', 'ann'), await team.valuesOf('sums', 5)]).toEqual([5000, [1, 20, 300, 400, 1400]]);
 });

@@ -48,6 +48,11 @@ export class HeldVersions {
     return sources.filter(({ view }) => viewNameOf(view) === viewNameOf(name) && !views.has(view));
   }
 
+  /** The ids of all views that have a folder of snapshots on this host. @throws Node's error */
+  get storedIds(): string[] {
+    return this.options.store?.sources().map(({ view }) => view) ?? [];
+  }
+
   /** Returns the partitions of a version for which this host has a folder of snapshots, or the error if the disk does not tell. */
   storedPartitions({ topicId, name }: HostedView): SnapshotSource[] | TidelineError {
     try {

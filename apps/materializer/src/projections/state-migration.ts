@@ -46,9 +46,8 @@ export class StateMigration {
     this.from = this.definition.migration!.from;
   }
 
-  private replay(): Replay {
+  private replay(from = this.from): Replay {
     const { host, view, partition, replays } = this.options;
-    const { from } = this;
     const settings = { ...view.settings, ...projectionMapOptions(from) };
     const earlier = { ...view, name: from.id, definition: from, settings, starts: new Map(), shares: new Map() };
     return new Replay(earlier, partition, host, replays);
@@ -80,14 +79,17 @@ export class StateMigration {
   latest(request: StartRequest): Promise<MapView | null> {
     return this.options.turns.take(async () => {
       const { view: old } = (await this.replay().sources.best({}, silently(request))) ?? {};
-      if (old === undefined) return null;
-      const view = await migratedView(
-        { ...this.options, fromVersion: this.from.version, old, start: startOf(old) },
-        request,
-      );
-      for (const [name, note] of old.notes) if (name !== CODE_NOTE) view?.notes.set(name, note);
-      return view;
+      return old === undefined ? null : this.copyOf(old, request);
     });
+  }
+
+  private async copyOf(old: MapView, request: StartRequest): Promise<MapView | null> {
+    const view = await migratedView(
+      { ...this.options, fromVersion: this.from.version, old, start: startOf(old) },
+      request,
+    );
+    for (const [name, note] of old.notes) if (name !== CODE_NOTE) view?.notes.set(name, note);
+    return view;
   }
 
   private async earlierAt({ firstOffset }: LocatedStart, request: StartRequest): Promise<MapView | null> {
@@ -97,8 +99,16 @@ export class StateMigration {
       throw error;
     });
     if (start === null) return null;
-    const hosted = await replay.until(asOffset(firstOffset - 1), start.view, request);
+    const end = asOffset(firstOffset - 1);
+    let hosted = await replay.until(end, start.view, request);
     hosted.close(REPLACED);
+    // New code that keeps the states may be the correction of a halt. It goes on at that event, which is the same on every host.
+    if (hosted.haltedError !== null && this.definition.migration!.keepsStates === true) {
+      const halted = await this.copyOf(hosted.view, request);
+      if (halted === null) return null;
+      hosted = await this.replay(this.definition.standInFor(this.from.version)).until(end, halted, request);
+      hosted.close(REPLACED);
+    }
     const { haltedError } = hosted;
     if (haltedError !== null)
       throw versionRejection(`version ${this.definition.version} cannot migrate, because ${haltedError.message}`);

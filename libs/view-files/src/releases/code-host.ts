@@ -48,6 +48,11 @@ export class CodeHost {
   /** Lets the process write by its code, as streams and outlets do. It is called when that is known to be the serving code. */
   begin(): void {}
 
+  /** Returns the highest version of which this process has snapshots, by the view's name. */
+  storedVersions(): ReadonlyMap<string, number> {
+    return new Map();
+  }
+
   /** Returns the faults that must be found before any host prepares the code, since that step would already harm the serving views. */
   async earlyFaultsOf(_declarations: Declarations): Promise<string[]> {
     return [];

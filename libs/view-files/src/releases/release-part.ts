@@ -13,6 +13,7 @@ import {
   refusedRelease,
   releaseRule,
   removedBetween,
+  withStored,
   type LogState,
   type VersionedCode,
 } from './version-assignment.js';
@@ -133,16 +134,17 @@ export class ReleasePart {
 
   /** @throws (rejects) TidelineError `bad-request` if the release would lose something that the user has not given up */
   private async assign(views: readonly VersionedView[]): Promise<ReleaseAssignment> {
-    const { log, ports } = this.process;
+    const { log, ports, host } = this.process;
     const { proposal } = this.release;
     const { serving, lastAssignment } = log.history;
     const current = this.process.current();
-    const last: VersionedCode = {
+    const known: VersionedCode = {
       views: serving?.proposal.id === current.release?.id ? current.views : [],
       versions: (serving?.assignment ?? current).versions,
       removed: (serving?.assignment ?? current).removed,
       highest: (lastAssignment ?? current).highest,
     };
+    const last = withStored(known, host.storedVersions());
     const names = views.map(({ name }) => name);
     const unknown = [...proposal.keepStates, ...proposal.forget].find((name) => !names.includes(name));
     if (unknown !== undefined) throw refusedRelease(`the release has no view ${unknown}. It has: ${names.join(', ')}`);

@@ -59,6 +59,23 @@ export const assignVersions = (views: readonly VersionedView[], last: VersionedC
   };
 };
 
+/**
+ * Adds the views that have left snapshots, although no code that this process knows has them, as after a start without `--views`. They
+ * count as removed, so that a release does not take their states for those of its own code.
+ */
+export const withStored = (known: VersionedCode, stored: ReadonlyMap<string, number>): VersionedCode => {
+  const unknown = [...stored].filter(([name]) => !Object.hasOwn(known.highest, name));
+  const removed = unknown.map(([name, version]): [string, AssignedVersion] => [
+    name,
+    { declared: version, version, before: 0, start: 'declared', migratedAt: 0 },
+  ]);
+  return {
+    ...known,
+    removed: { ...known.removed, ...Object.fromEntries(removed) },
+    highest: { ...known.highest, ...Object.fromEntries(unknown) },
+  };
+};
+
 export const NO_CODE: VersionedCode = { views: [], versions: {}, removed: {}, highest: {} };
 
 /** The rule of `--views`: the author raises the versions. */
