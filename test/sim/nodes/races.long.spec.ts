@@ -2,10 +2,26 @@ import { expect, test } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster, TopicList } from '#api';
 import { untilTrue } from '../../support/until-true.js';
+import { deployText } from './deploy-command.js';
 import { ask, call } from './rest-calls.js';
 import { onSeededNodes } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
 import { isRefused } from './simulated-http.js';
+
+/** The projection adds up the values of `counts`, and throws at those above `max`. */
+const sumsUpTo = (max: number): string => `
+  import { Apply, View } from 'tideline/views';
+  @View({ topic: 'counts', name: 'sums', version: 1 })
+  export class Sums {
+    @Apply() add(sum, { value }) {
+      if (value > ${max}) throw new RangeError('too high');
+      return (sum ?? 0) + value;
+    }
+  }`;
+const DEPLOYING = { args: ['--deploys', '--topics=counts'], views: sumsUpTo(1) };
+
+const count = (node: SeededNode, values: readonly number[]) =>
+  call(node, '/v1/topics/counts/records', { body: { records: values.map((value) => ({ key: 'k', value })) } });
 
 const put = (node: SeededNode) => ask(node, '/v1/views/default/entries/k', { method: 'PUT', body: 1 });
 
@@ -129,5 +145,18 @@ test(
         if (code === 'view-rejected') seen.add(/view (\w+) is not hosted/.exec(detail)![1]);
     }
     expect([...seen]).toEqual(['lost']);
+  }),
+);
+
+test(
+  'a release keeps the states of a view although the leader of its topic hears late of the start record',
+  onSeededNodes(async (cluster) => {
+    const nodes = await cluster.start(DEPLOYING);
+    await count(nodes[0], [1]);
+    // The followers commit a record long before the leader's own disk has it.
+    Object.assign((await cluster.leader('counts')).disk.faults, { latencyMsMin: 200, latencyMsMax: 200 });
+    await deployText([nodes[0].nativeAddress], { text: sumsUpTo(2), keepStates: ['sums'] });
+    await count(nodes[0], [2]);
+    expect(await call(nodes[0], '/v1/views/sums/entries/k')).toBe(3);
   }),
 );

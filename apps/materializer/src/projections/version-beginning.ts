@@ -107,8 +107,15 @@ export class VersionBeginning implements Beginning {
     }
     const cluster = host.cluster?.describe() ?? { level: THIS_PROGRAM.level, nodes: [] };
     assertLevel(cluster, LEVEL_OF.startRecords, `where view ${this.name} begins on a trimmed log or by an option`);
+    let knownSequence: number | undefined;
     for (let hasAppended = false; !request.cancelled;) {
       const last = await this.records.last();
+      // The answer may lack a record whose append has just succeeded, which would make the version seem to have no source.
+      if (hasAppended && last?.sequence === knownSequence) {
+        await pause(host.scheduler, COMMIT_POLL_MS);
+        continue;
+      }
+      knownSequence = last?.sequence;
       const start = await this.follow(last, history, wanted, request);
       if (start !== null || hasAppended || request.cancelled) return start;
       const next = await this.nextRecord(last, history, request);
