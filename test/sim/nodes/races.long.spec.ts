@@ -160,3 +160,19 @@ test(
     expect(await call(nodes[0], '/v1/views/sums/entries/k')).toBe(3);
   }),
 );
+
+test(
+  'a release is not abandoned for a host that the others have not yet seen come back',
+  onSeededNodes(async (cluster) => {
+    const [first, , third] = await cluster.start(DEPLOYING);
+    const isMissed = (): boolean => !third.admin.describe().nodes[0].alive;
+    // A node looks at its peers once a second, so it takes a few restarts until a proposal falls between two looks.
+    for (let max = 2; max <= 5; max++) {
+      await deployText([first.nativeAddress], { text: sumsUpTo(max) });
+      await first.stop('SIGKILL');
+      while (!isMissed()) await pause(1);
+      first.start();
+      while (!(await first.isReady())) await pause(1);
+    }
+  }),
+);

@@ -23,6 +23,8 @@ const PROGRESS_EVERY_MS = 2_000;
 const STEADY_MS = 20_000;
 /** After a switch, a view that has not answered for this long is reported to the command, which would otherwise wait for ever. */
 const SETTLE_MS_MAX = 300_000;
+/** A process learns a little late that a host is back from a restart, and must not take it for one that the release has ended. */
+const ABSENT_MS_MIN = 4_000;
 const TEXT_CHARS_MAX = 2_000;
 
 /** The process that takes part in a release. */
@@ -71,6 +73,8 @@ export const faultOf = async (step: () => Promise<void>): Promise<string | null>
  */
 export class ReleasePart {
   private readonly seenMs: number;
+  /** The time since which another host seems to have stopped, or to take no part; null while none does. */
+  private absentSinceMs: number | null = null;
   private reported: (Report & { readonly atMs: number }) | null = null;
 
   constructor(
@@ -100,6 +104,8 @@ export class ReleasePart {
     // This comes before the step, which would otherwise run the code that has just ended another host.
     const hasStopped = this.reported === null && wasRunningCode(release, name);
     const ofOthers = hasStopped ? stoppedText(name) : faultOfOthers(release, hosts, ageMs);
+    this.absentSinceMs = ofOthers === null ? null : (this.absentSinceMs ?? this.nowMs);
+    if (this.absentSinceMs !== null && !hasStopped && this.nowMs - this.absentSinceMs < ABSENT_MS_MIN) return;
     if (ofOthers !== null) return log.append({ type: 'abandoned', number, why: ofOthers });
     const fault = await faultOf(() => (state.kind === 'new' ? this.prepare(hosts[0]) : this.build()));
     if (!this.goesOn) return;
