@@ -16,6 +16,8 @@ export interface DeclarationChanges {
   /** The stored data that are tried; null if this is no dry run. */
   readonly data: DataScope | 'none' | null;
   readonly tryDatabase: DatabaseTrial | null;
+  /** If it is present, it gets all that is printed, as lines of text. */
+  readonly say?: (line: string) => void;
 }
 
 const isRejected = ({ action }: ViewStep): boolean => action.endsWith('be rejected') || action === 'changed code';
@@ -58,10 +60,11 @@ export const sayerOf = (format: OutputFormat, isScript: boolean): ((line: string
 
 /** Sets the exit code if it finds a fault. */
 export const reportDeclarations = async (
-  { client, format }: Session,
-  { release, steps, withoutSteps, views, data, tryDatabase }: DeclarationChanges,
+  { client, format: asked }: Session,
+  { release, steps, withoutSteps, views, data, tryDatabase, say: ownSay }: DeclarationChanges,
 ): Promise<void> => {
-  const say = sayerOf(format, tryDatabase !== null);
+  const format = ownSay ? 'table' : asked;
+  const say = ownSay ?? sayerOf(format, tryDatabase !== null);
   if (views.length > 0) say('when the nodes restart with these declarations:');
   for (const step of views) say(terminalText(lineOfStep(step)));
   const trial = data === null ? null : await release.dryRun(client, data);
@@ -82,7 +85,7 @@ export const reportDeclarations = async (
   else if (steps.length > 0) printRows(format, steps.map(rowOfStep), say);
   else if (!findings.some(isHarmful) && withoutSteps !== null) say(withoutSteps);
   if (database !== undefined) {
-    if (format !== 'json') console.log(scriptOf(database).join('\n'));
+    if (format !== 'json') (ownSay ?? console.log)(scriptOf(database).join('\n'));
     failIfStopped(database);
   }
   const rejected = views.filter(isRejected).map(({ view }) => view);

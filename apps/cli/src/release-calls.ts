@@ -6,10 +6,13 @@ import type { Archive } from '#view-files';
 import { askRest, jsonOf, restJson } from './rest.js';
 
 const POLL_MS = 200;
+const SILENT_SHOWN_MS = 3_000;
 /** The command gives up after this long without an answer. The nodes go on without it. */
 const SILENCE_MS_MAX = 60_000;
 /** The cluster does not know its separate gateways, so it cannot tell when one has stopped. */
 const GATEWAY_MS_MAX = 15_000;
+
+const INCLUDE_HINT = '. If the code reads a file that it does not import, name that file with --include';
 
 export const listReleases = async (command: Command, first = 0): Promise<ReleaseList> =>
   jsonOf(await askRest(command, 'GET', '/v1/releases', { first }));
@@ -72,7 +75,8 @@ export const followRelease = async (
     if (shown.get(subject) !== line) say(line);
     shown.set(subject, line);
   };
-  let answeredMs = systemClock.monotonicMs();
+  const beganMs = systemClock.monotonicMs();
+  let answeredMs = beganMs;
   let failures = 0;
   let switchedMs = Infinity;
   for (; ; await pause(systemScheduler, POLL_MS)) {
@@ -89,9 +93,14 @@ export const followRelease = async (
     const { state, why, changes, reports } = release;
     for (const change of changes) show(change, `  ${change}`);
     if (state === 'abandoned')
-      throw new TidelineError('bad-request', `release ${number} is abandoned, and nothing else has changed. ${why}`);
+      throw new TidelineError(
+        'bad-request',
+        `release ${number} is abandoned, and nothing else has changed. ${why}${why.includes('ENOENT') ? INCLUDE_HINT : ''}`,
+      );
     for (const { by, step, text } of reports)
       if (STEP_TEXTS[step] !== null) show(by, `${by}: ${STEP_TEXTS[step]}${text && `: ${text}`}`);
+    const silent = list!.hosts.filter((name) => !reports.some(({ by }) => by === name));
+    if (answeredMs - beganMs > SILENT_SHOWN_MS) for (const name of silent) show(name, `${name}: has not answered yet`);
     if (state === 'staged') continue;
     switchedMs = Math.min(switchedMs, answeredMs);
     const gateways =

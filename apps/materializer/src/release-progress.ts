@@ -26,8 +26,11 @@ export const progressOfProjection = (view: ProjectedView): Progress => {
   const ofNewest = halted.find(({ reason }) => reason.startsWith(`version ${view.definitions[0].version}:`));
   const fault = rejection || (ofNewest?.reason ?? unbuildable);
   if (fault !== undefined) return faultOf(name, fault);
-  if (view.definitions[0] instanceof StreamDefinition)
-    return { faults: [], waits: view.older === null ? [] : [`${name} is being handed over`] };
+  if (view.definitions[0] instanceof StreamDefinition) {
+    // A stream need not have caught up with its log, but it must have begun.
+    const hasBegun = view.older === null && starts.every(({ served }) => served !== null);
+    return { faults: [], waits: hasBegun ? [] : [`${name} is being handed over`] };
+  }
   const waits = view.caughtUp ? [] : [`${name} ${Math.floor(building?.percent ?? 100)} %`];
   return { faults: [], waits, isIdle: view.waitsForOthers };
 };

@@ -341,6 +341,7 @@ export class LocalLogNode implements LogNode, LocalNode {
       nodes: this.options.nodes(),
       ...(medianMs !== null && { medianMs }),
       ...(metadata !== null && metadata.users.all.size > 0 && { hasUsers: true }),
+      ...awayNodesOf(metadata),
       // A node that has not read its metadata yet knows the level from its last run.
       level: metadata?.topics.size ? metadata.members.level : (follower?.parts.directory.level ?? FIRST_PROGRAM.level),
       topics: metadata ? [...metadata.topics.values()].map((topic) => this.describeTopic(topic, metadata)) : [],
@@ -461,3 +462,10 @@ const toPromise = <T>(call: (done: (error: TidelineError | null, value?: T | nul
   new Promise((resolve, reject) => {
     call((error, value) => (error === null ? resolve(value!) : reject(error)));
   });
+
+const awayNodesOf = (metadata: ClusterMetadata | null): { readonly awayNodes?: NodeId[] } => {
+  const awayNodes = [...(metadata?.members.nodes.values() ?? [])].flatMap(({ id, state }) =>
+    state === 'away' ? id : [],
+  );
+  return awayNodes.length === 0 ? {} : { awayNodes };
+};

@@ -70,9 +70,17 @@ const differOnlyInOffsets = (one: unknown, other: unknown): boolean => {
 
 /** Returns the description with the parts of another that come from the metadata. The level always goes with the topics. */
 const withMetadataOf = (
-  { hasUsers: _hadUsers, ...description }: ClusterDescription,
-  { metadataOffset, nextGroup, topics, level, hasUsers }: ClusterDescription,
-): ClusterDescription => ({ ...description, metadataOffset, nextGroup, topics, level, ...(hasUsers && { hasUsers }) });
+  { hasUsers: _hadUsers, awayNodes: _wereAway, ...description }: ClusterDescription,
+  { metadataOffset, nextGroup, topics, level, hasUsers, awayNodes }: ClusterDescription,
+): ClusterDescription => ({
+  ...description,
+  metadataOffset,
+  nextGroup,
+  topics,
+  level,
+  ...(hasUsers && { hasUsers }),
+  ...(awayNodes && { awayNodes }),
+});
 
 /** Whether the describing node reaches no node of another region, although there are some. */
 export const isCutOff = ({ node: own, nodes }: ClusterDescription): boolean => {

@@ -2,6 +2,7 @@ import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Release } from '#api';
+import { callTideline } from '../../support/command-call.js';
 import { untilTrue } from '../../support/until-true.js';
 import { DeployingTeam, refused, served } from './deploying-team.js';
 
@@ -90,6 +91,21 @@ test.each([
   expect(await team.deploy(text, '--data', 'none')).toMatch(refused('is abandoned', reason));
   expect([await totals(), await team.get('revenue', 'all')]).toEqual([[8, { n: 8 }], { n: 3 }]);
   expect(await team.get('large', 'a')).toMatchObject({ code: 'unknown-view' });
+});
+
+test('a release that would run with the global of an earlier one is refused, and --json has the reason', async () => {
+  const withRate = (rate: number): string => shop({ more: `process.env.DEPLOY_TEST_RATE ??= '${rate}';` });
+  try {
+    expect(await team.deploy(withRate(1))).toMatch(served());
+    team.write(withRate(2));
+    const { stdout, code } = await callTideline(['-a', team.cluster.addresses[0], '--json', 'deploy', team.file]);
+    expect([code, JSON.parse(stdout)]).toMatchObject([
+      1,
+      { state: 'abandoned', why: expect.stringContaining('process.env.DEPLOY_TEST_RATE another value') },
+    ]);
+  } finally {
+    delete process.env['DEPLOY_TEST_RATE'];
+  }
 });
 
 test('the abandoned releases leave no problem and no snapshot', async () => {

@@ -7,6 +7,7 @@ import { exportedDeclarations, type LoadedDeclarations } from '../exported-decla
 import { ViewBundle } from '../view-bundle.js';
 import { archiveOf, unpack, type ArchivePart } from './archives.js';
 import type { Proposal, StoredArchive } from './release-history.js';
+import { VARIABLE_PREFIX, conflictBetween, withSharedSettings, type SharedSettings } from './shared-settings.js';
 
 const TRIAL_MS_MAX = 20_000;
 const TRIAL_HEAP_MIB = 256;
@@ -15,6 +16,12 @@ const PACKAGE_SETS_MAX = 10;
 /** Begins the line in which the trial's process gives its result. */
 export const VERDICT = 'tideline-trial: ';
 
+export interface Verdict {
+  /** Null if a node may load the release too. */
+  readonly fault: string | null;
+  readonly settings: SharedSettings;
+}
+
 export type StoredCode = Pick<Proposal, ArchivePart>;
 export type ArchiveSource = (archive: StoredArchive) => Promise<Buffer>;
 
@@ -22,9 +29,10 @@ export type ArchiveSource = (archive: StoredArchive) => Promise<Buffer>;
 export interface ReleaseLoader {
   /**
    * Runs the release's top-level code, and returns its declarations. Without `source`, it loads a release that has served here before.
+   * A release that `isStaged` may still be refused for the sake of the serving one.
    * @throws (rejects) Error that says what is wrong with the code, or the error of `source`
    */
-  load(code: StoredCode, source?: ArchiveSource): Promise<LoadedDeclarations>;
+  load(code: StoredCode, source?: ArchiveSource, isStaged?: boolean): Promise<LoadedDeclarations>;
   /** Removes the files of all other releases. */
   keepOnly(code: StoredCode): void;
   /** Null unless the code of earlier releases takes memory that only a restart frees. */
@@ -35,24 +43,30 @@ export interface ReleaseLoader {
 export const declarationsOfRelease = (folder: string): Promise<LoadedDeclarations> =>
   exportedDeclarations(new ViewBundle(folder, dirname(folder)), { path: folder, warn: () => undefined });
 
-/** Loads the release in a child process with this one's environment, where a mistake of its top-level code does no harm. */
-const tryInChild = (folder: string): Promise<void> =>
+/** Loads the release in a child process, where a mistake of its top-level code does no harm. It gets this one's environment, without what `earlier` releases have added. */
+const tryInChild = (folder: string, earlier: SharedSettings): Promise<SharedSettings> =>
   new Promise((resolve, reject) => {
     const program = fileURLToPath(import.meta.resolve('#view-files/release-trial'));
     const words = [`--max-old-space-size=${TRIAL_HEAP_MIB}`, program, folder];
-    execFile(process.execPath, words, { timeout: TRIAL_MS_MAX, killSignal: 'SIGKILL' }, (error, output, errors) => {
-      const verdict = output
-        .split('\n')
-        .findLast((line) => line.startsWith(VERDICT))
-        ?.slice(VERDICT.length);
-      if (verdict === '') return resolve();
-      let why = verdict ?? 'its top-level code ends the process';
-      if (error?.killed === true) why = `its top-level code has not ended within ${TRIAL_MS_MAX / 1000} s`;
-      if (error?.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') why = 'its top-level code prints more than 1 MiB';
-      if (errors.includes('heap out of memory'))
-        why = `its top-level code needs more than ${TRIAL_HEAP_MIB} MiB of heap`;
-      reject(new Error(why.replaceAll(/\S*[/\\][0-9a-f]{32}[/\\]/g, '')));
-    });
+    const env = Object.fromEntries(
+      Object.entries(process.env).filter(([name]) => !Object.hasOwn(earlier, VARIABLE_PREFIX + name)),
+    );
+    execFile(
+      process.execPath,
+      words,
+      { env, timeout: TRIAL_MS_MAX, killSignal: 'SIGKILL' },
+      (error, output, errors) => {
+        const line = output.split('\n').findLast((each) => each.startsWith(VERDICT) && each.endsWith('}}'));
+        const verdict = line === undefined ? null : (JSON.parse(line.slice(VERDICT.length)) as Verdict);
+        if (verdict?.fault === null) return resolve(verdict.settings);
+        let why = verdict?.fault ?? 'its top-level code ends the process';
+        if (error?.killed === true) why = `its top-level code has not ended within ${TRIAL_MS_MAX / 1000} s`;
+        if (error?.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') why = 'its top-level code prints more than 1 MiB';
+        if (errors.includes('heap out of memory'))
+          why = `its top-level code needs more than ${TRIAL_HEAP_MIB} MiB of heap`;
+        reject(new Error(why.replaceAll(/\S*[/\\][0-9a-f]{32}[/\\]/g, '')));
+      },
+    );
   });
 
 /**
@@ -65,10 +79,11 @@ const tryInChild = (folder: string): Promise<void> =>
 export class ReleaseFolders implements ReleaseLoader {
   /** The hashes of the packages that this process has loaded. An unchanged view runs on with them, and may require more of their files. */
   private readonly loadedPackages = new Set<string>();
+  private settings: SharedSettings = {};
 
   constructor(private readonly root: string) {}
 
-  async load(code: StoredCode, source?: ArchiveSource): Promise<LoadedDeclarations> {
+  async load(code: StoredCode, source?: ArchiveSource, isStaged = false): Promise<LoadedDeclarations> {
     await mkdir(join(this.root, code.packages.hash), { recursive: true });
     // Node knows a package's files by their real paths.
     const home = await realpath(join(this.root, code.packages.hash));
@@ -82,9 +97,12 @@ export class ReleaseFolders implements ReleaseLoader {
     };
     if (!this.loadedPackages.has(code.packages.hash)) await provide('packages', home, join(home, 'node_modules'));
     await provide('own', folder, folder);
-    if (source !== undefined) await tryInChild(folder);
+    const conflict = source && conflictBetween(this.settings, await tryInChild(folder, this.settings));
+    if (conflict && isStaged) throw new Error(conflict);
     this.loadedPackages.add(code.packages.hash);
-    return declarationsOfRelease(folder);
+    const [declarations, added] = await withSharedSettings(folder, () => declarationsOfRelease(folder));
+    this.settings = { ...this.settings, ...added };
+    return declarations;
   }
 
   keepOnly({ packages, own }: StoredCode): void {

@@ -127,6 +127,12 @@ test('a host that stops abandons the release only if it was running its code, an
   expect(faults).toEqual([null, expect.stringMatching(/^node 2 .* --deploys/)]);
 });
 
+test('a host that the cluster has as away is not waited for, although its connections are open, and runs nothing', () => {
+  const cluster = { ...clusterOf([1, 2, 3]), awayNodes: [3] } as unknown as ClusterDescription;
+  const release = stagedWith({ 'node 1': 'loaded', 'node 2': 'loaded' });
+  expect([1, 2, 3].map((node) => mayBuild(release, node, cluster))).toEqual([true, false, false]);
+});
+
 test('the switch waits for every host that is up, and for a gateway only for a while', () => {
   const hosts = hostsOf(clusterOf());
   const ready = Object.fromEntries(hosts.map((name) => [name, 'ready' as const]));

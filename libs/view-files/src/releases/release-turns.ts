@@ -3,7 +3,7 @@ import type { ClusterDescription } from '#command-log';
 import type { KnownRelease, Step } from './release-history.js';
 
 /** A host that is up and has not answered for this long has no `--deploys`. A gateway that falls silent is no longer waited for. */
-export const SILENT_MS = 15_000;
+export const SILENT_MS = 20_000;
 
 const RUNS_CODE: readonly Step[] = ['loading', 'building', 'steady'];
 
@@ -11,9 +11,9 @@ export const nameOfHost = (node: number): string => `node ${node}`;
 const isHost = (name: string): boolean => name.startsWith('node ');
 
 /** Returns the hosts of views that are up, in the order in which they take their turns. */
-export const hostsOf = ({ nodes }: Pick<ClusterDescription, 'nodes'>): string[] =>
+export const hostsOf = ({ nodes, awayNodes = [] }: ClusterDescription): string[] =>
   nodes
-    .filter(({ alive, addresses }) => alive && 'view' in addresses)
+    .filter(({ id, addresses }) => !awayNodes.includes(id) && 'view' in addresses)
     .toSorted((a, b) => a.id - b.id)
     .map(({ id }) => nameOfHost(id));
 
@@ -32,10 +32,11 @@ export const stoppedText = (name: string): string =>
  */
 export const mayBuild = (release: KnownRelease, node: number, cluster: ClusterDescription): boolean => {
   const hosts = hostsOf(cluster);
+  if (!hosts.includes(nameOfHost(node))) return false;
   // Any host may run an intake, which must know the release's columns.
   if (hosts.some((name) => ['waiting', 'loading'].includes(stepOf(release, name)))) return false;
   const hasSurvived = (name: string): boolean => ['steady', 'ready'].includes(stepOf(release, name));
-  if (hosts.slice(0, Math.max(0, hosts.indexOf(nameOfHost(node)))).every(hasSurvived)) return true;
+  if (hosts.slice(0, hosts.indexOf(nameOfHost(node))).every(hasSurvived)) return true;
   const own = cluster.topics
     .flatMap(({ partitions }) => partitions)
     .filter((each) => each.hosts.some((id) => id === node));

@@ -122,9 +122,10 @@ export const releaseRule =
         `view ${name} migrates from version ${migratesFrom}, but its states are those of version ${before.declared}. Remove migrate, or let it migrate from version ${before.declared}`,
       );
     const hasLaterForm = declared < before.migratedAt;
-    if (hasLaterForm && (kind === 'stream' || keepStates.includes(name)))
+    const needsStates = kind === 'stream' || keepStates.includes(name) || logs.some(({ isWhole }) => !isWhole);
+    if (hasLaterForm && needsStates)
       throw refusedRelease(
-        `version ${declared} of view ${name} cannot read the states that version ${before.migratedAt} has migrated. Release this code as version ${before.declared + 1} with a migrate that converts them back`,
+        `version ${declared} of view ${name} cannot read the states that version ${before.migratedAt} has migrated. Release this code as version ${before.declared + 1} with a migrate that converts them back, or pass --forget ${name}`,
       );
     // A stream always goes on with its states.
     if (kind === 'stream') return 'log';

@@ -214,5 +214,7 @@ const clusterState = message({
 const withMedian = joined(clusterState, optionalField(LEVEL_OF.clockMedian, 'medianMs', u64));
 
 /** `hasUsers` is absent while the cluster has none. It is for processes that load releases, and do not follow the metadata. */
-export const clusterDescription = joined(withMedian, optionalField(LEVEL_OF.releases, 'hasUsers', bool));
+const withUsers = joined(withMedian, optionalField(LEVEL_OF.releases, 'hasUsers', bool));
+/** The nodes that the metadata has as away, if there are any. Unlike `alive`, that is the same on all nodes, and covers one that stands still. */
+export const clusterDescription = joined(withUsers, optionalField(LEVEL_OF.releases, 'awayNodes', list(nodeId)));
 export type ClusterDescriptionMessage = Decoded<typeof clusterDescription>;
