@@ -26,12 +26,14 @@ import type { Bookmark } from '#wire';
 import { inMemoryCatalog } from '../../../libs/catalog/src/testing/index.js';
 import { MemorySink, MemorySource } from '../../../libs/kernel/src/testing/index.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
-import { NodeCode } from '#view-files';
+import { NodeCode, type Releases } from '#view-files';
 import type { Launch } from '../../chaos/life/site.js';
 import { watchAssertions } from '../checkers/view-assertions.js';
+import { printedFilesOf } from './printed-text.js';
 import type { SimulatedProcess } from './simulated-process.js';
 import { TeamSource } from './follow/team-kafka.js';
 import type { Simulation } from './simulation.js';
+import { TextLoader } from './text-loader.js';
 import { exportsOf, viewFilesOf } from './views-text.js';
 
 const GIB = 1024 ** 3;
@@ -56,6 +58,9 @@ export class SeededNode {
   clockAheadMs = 0;
   /** Its way to the simulation's database; null unless its present process has asked for one. */
   source: MemorySource | null = null;
+  /** Null unless its present or last process has `--deploys`. */
+  releases: Releases | null = null;
+  private loader: TextLoader;
   private launch: Omit<Launch, 'name'> = { basePort: 0, args: [], views: '' };
   private signals = new EventEmitter();
   private log: LogProcess | null = null;
@@ -74,6 +79,7 @@ export class SeededNode {
       { latencyMsMax: simulation.pick([1, 5, 20]), directWrites: 'refused-at-open' },
     );
     this.catalog = inMemoryCatalog(this.simulation.clock);
+    this.loader = new TextLoader(simulation);
   }
 
   get httpAddress(): string {
@@ -144,9 +150,12 @@ export class SeededNode {
     const openKafka = (): TeamSource => new TeamSource(this.simulation.teamKafka, process.io, this.simulation);
     const kafkaSinks: TopicSinks = (names) =>
       this.simulation.kafkaTarget.sink(names, { server: this.simulation.test.io, client: process.io });
-    const code = this.simulation.hasCodeKeys
-      ? { code: await NodeCode.open(platform, { files: viewFilesOf(views) }) }
-      : { views: exportsOf(views) };
+    const filesOf = options.deploys ? printedFilesOf : viewFilesOf;
+    const code =
+      this.simulation.hasCodeKeys || options.deploys
+        ? { code: await NodeCode.open(platform, { files: filesOf(views), loader: this.loader }) }
+        : { views: exportsOf(views) };
+    this.releases = code.code?.releases ?? null;
     const app = await createApp(platform, StandaloneModule.forRoot(platform, { ...code, openKafka, kafkaSinks }));
     closeOnSignal(app, {
       timeoutMs: options.shutdownTimeoutMs,
@@ -237,6 +246,7 @@ export class SeededNode {
 
   emptyDisk(): void {
     this.disk.replace();
+    this.loader = new TextLoader(this.simulation);
     this.catalog = inMemoryCatalog(this.simulation.clock);
   }
 }

@@ -7,7 +7,7 @@ import { DerivedDefinition, declarationsAmong, noteCodeKey, topicsOf } from '#vi
 import * as views from '#views/package';
 
 /** Runs the text of a file for `--views`, and returns its exports. It may import only `tideline/views` and `zod`. */
-export const exportsOf = (text: string): unknown[] => {
+export const namedExportsOf = (text: string): Record<string, unknown> => {
   const { code } = transformSync(text, {
     swcrc: false,
     jsc: { parser: { syntax: 'typescript', decorators: true }, transform: { legacyDecorator: true }, target: 'es2022' },
@@ -15,8 +15,10 @@ export const exportsOf = (text: string): unknown[] => {
   });
   const exports = {};
   compileFunction(code, ['exports', 'require'])(exports, (name: string) => (name === 'zod' ? zod : views));
-  return Object.values(exports);
+  return exports;
 };
+
+export const exportsOf = (text: string): unknown[] => Object.values(namedExportsOf(text));
 
 /** Returns the text as a node gets it from `--views`, so that its views can be stored. The key of each declaration covers the whole text. */
 export const viewFilesOf = (text: string): LoadedDeclarations => {
