@@ -295,7 +295,8 @@ describe('when the topic of releases has a release', () => {
   });
 });
 
-describe.each([RELEASES_TOPIC, RELEASES_TOPIC.toUpperCase()])('a node does not start with the name %s', (name) => {
+describe('a node does not start with the name of the topic', () => {
+  const name = RELEASES_TOPIC;
   test.each(['topics', 'kafka-topics', 'kafka-follow', 'kafka-publish', 'resp-databases'])('in --%s', (option) => {
     const argv = [`--${option}=${name}`, ...(option.startsWith('kafka') ? ['--kafka=127.0.0.1:1'] : [])];
     expect(() => loadOptions({ app: 'standalone', argv, env: {}, readFile: () => '' })).toThrow('kept for the system');

@@ -25,13 +25,17 @@ const put = (value: object): Promise<{ code?: string }> =>
 
 beforeAll(async () => {
   team.write(shop());
-  await team.start({
-    views: team.file,
-    'view-time-max': '3000',
-    'request-bytes-max': '256KiB',
-    'record-bytes-max': '128KiB',
-    memory: '48MiB',
-  });
+  // The node has a process of its own, because the command runs in this one and loads each release too.
+  await team.start(
+    {
+      views: team.file,
+      'view-time-max': '3000',
+      'request-bytes-max': '256KiB',
+      'record-bytes-max': '128KiB',
+      memory: '48MiB',
+    },
+    { killable: 'all' },
+  );
   await pay(5);
   await put({ shop: 'x', cents: 3 });
 });
@@ -93,6 +97,16 @@ test.each([
   expect(await team.get('large', 'a')).toMatchObject({ code: 'unknown-view' });
 });
 
+test('the abandoned releases leave no problem and no snapshot', async () => {
+  await team.untilNoProblem();
+  const stored = (): string[] =>
+    globSync('**/snapshots/**/totals*', { cwd: team.cluster.directory }).map((path) =>
+      path.slice(path.indexOf('totals')),
+    );
+  await untilTrue('the removal', async () => stored().length === 1);
+  expect(decodeURIComponent(stored()[0])).toMatch(/^totals.3/);
+});
+
 test('a release that would run with the global of an earlier one is refused, and --json has the reason', async () => {
   const withRate = (rate: number): string => shop({ more: `process.env.DEPLOY_TEST_RATE ??= '${rate}';` });
   try {
@@ -106,16 +120,6 @@ test('a release that would run with the global of an earlier one is refused, and
   } finally {
     delete process.env['DEPLOY_TEST_RATE'];
   }
-});
-
-test('the abandoned releases leave no problem and no snapshot', async () => {
-  await team.untilNoProblem();
-  const stored = (): string[] =>
-    globSync('**/snapshots/**/totals*', { cwd: team.cluster.directory }).map((path) =>
-      path.slice(path.indexOf('totals')),
-    );
-  await untilTrue('the removal', async () => stored().length === 1);
-  expect(decodeURIComponent(stored()[0])).toMatch(/^totals.3/);
 });
 
 test('a release that is cancelled shows none of its views meanwhile, and names the topic that it leaves', async () => {
