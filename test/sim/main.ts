@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { optionsOrExit } from '../support/program-options.js';
 import { differenceOfTraces } from './checkers/same-trace.js';
 import { MUTANTS, copyWithMutant, type MutantName, type Replacement } from './mutants.js';
+import { DEPLOY_MUTANTS } from './nodes/deploys/mutants.js';
 import { FOLLOW_MUTANTS } from './nodes/follow/mutants.js';
 import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
@@ -31,6 +32,7 @@ npm run sim -- --follow --seeds 50                       whole nodes that follow
 npm run sim -- --publish --seeds 50                      whole nodes that publish a topic to a Kafka in memory
 npm run sim -- --time --seeds 50                         whole nodes whose streams have delayed producers
 npm run sim -- --restarts --seeds 50 [--only kill]       whole nodes that resume their views from cache files
+npm run sim -- --deploys --seeds 50 [--only kill]        whole nodes that take releases under load
 npm run sim -- --verify --seeds 50 [--only snapshot]     a whole node whose files are harmed, and what verify says of them
 
 --keep-going continues after a failure, which the exit code still reports. --quiet prints no progress.`;
@@ -60,6 +62,7 @@ const { values: options } = optionsOrExit(USAGE, {
     publish: { type: 'boolean', default: false },
     time: { type: 'boolean', default: false },
     restarts: { type: 'boolean', default: false },
+    deploys: { type: 'boolean', default: false },
     verify: { type: 'boolean', default: false },
     snapshots: { type: 'boolean', default: false },
     only: { type: 'string' },
@@ -83,8 +86,9 @@ const integerOption = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): n
 const { mutant, scenario } = options;
 /** The kind of run on whole nodes; null for a run of the core. */
 const kind =
-  (['intake', 'outlet', 'follow', 'publish', 'time', 'restarts', 'verify'] as const).find((name) => options[name]) ??
-  (options['whole-nodes'] ? 'nodes' : null);
+  (['intake', 'outlet', 'follow', 'publish', 'time', 'restarts', 'deploys', 'verify'] as const).find(
+    (name) => options[name],
+  ) ?? (options['whole-nodes'] ? 'nodes' : null);
 const isWhole = kind !== null;
 const mutants: Readonly<Record<string, readonly Replacement[]>> =
   kind === null
@@ -97,6 +101,7 @@ const mutants: Readonly<Record<string, readonly Replacement[]>> =
         publish: PUBLISH_MUTANTS,
         time: TIME_MUTANTS,
         restarts: RESTART_MUTANTS,
+        deploys: DEPLOY_MUTANTS,
         verify: {},
       }[kind];
 if (mutant !== undefined && !Object.hasOwn(mutants, mutant)) reject(`mutants: ${Object.keys(mutants).join(', ')}`);
@@ -105,7 +110,9 @@ if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to 
 if (isWhole && scenario !== undefined) reject('whole nodes have chores instead of scenarios: see --only');
 if (isWhole && options.snapshots) reject('--snapshots is not for whole nodes');
 if (!isWhole && (options.only !== undefined || options.verbose))
-  reject('--only and --verbose need --nodes, --intake, --outlet, --follow, --publish, --time, --restarts or --verify');
+  reject(
+    '--only and --verbose need --nodes, --intake, --outlet, --follow, --publish, --time, --restarts, --deploys or --verify',
+  );
 const root = join(import.meta.dirname, '..', '..', '..');
 const copy = mutant === undefined ? null : copyWithMutant(mutants[mutant], root);
 if (copy !== null) process.once('exit', () => rmSync(copy, { recursive: true }));
@@ -155,6 +162,9 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
   const restarts = (await import(
     join(program, 'nodes', 'restarts', 'run.js')
   )) as typeof import('./nodes/restarts/run.js');
+  const deploys = (await import(
+    join(program, 'nodes', 'deploys', 'run.js')
+  )) as typeof import('./nodes/deploys/run.js');
   const verify = (await import(join(program, 'nodes', 'verify', 'run.js'))) as typeof import('./nodes/verify/run.js');
   const names = {
     nodes: CHORE_NAMES,
@@ -164,6 +174,7 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
     publish: publish.FAULT_NAMES,
     time: time.FAULT_NAMES,
     restarts: restarts.FAULT_NAMES,
+    deploys: deploys.FAULT_NAMES,
     verify: verify.FAULT_NAMES,
   }[kind!];
   const runOne = {
@@ -174,10 +185,11 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
     publish: publish.runPublish,
     time: time.runTime,
     restarts: restarts.runRestarts,
+    deploys: deploys.runDeploys,
     verify: verify.runVerify,
   }[kind!];
   const { only, verbose } = options;
-  if (only !== undefined && !names.includes(only))
+  if (only !== undefined && !(kind === 'nodes' ? only.split(',') : [only]).every((name) => names.includes(name)))
     reject(`${kind === 'nodes' ? 'chores' : 'faults'}: ${names.join(', ')}`);
   // The output is bound now, because it belongs to the simulated processes during a run.
   const write = process.stdout.write.bind(process.stdout);

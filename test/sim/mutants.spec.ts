@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import { MUTANTS, SCENARIO_MUTANTS, replaceTexts } from './mutants.js';
+import { DEPLOY_MUTANTS } from './nodes/deploys/mutants.js';
 import { FOLLOW_MUTANTS } from './nodes/follow/mutants.js';
 import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
@@ -22,6 +23,7 @@ test.each(
     ...PUBLISH_MUTANTS,
     ...TIME_MUTANTS,
     ...RESTART_MUTANTS,
+    ...DEPLOY_MUTANTS,
   }),
 )('the mutant %s applies to the compiled program', (_name, replacements) => {
   expect(() => replaceTexts(replacements, DIST)).not.toThrow();

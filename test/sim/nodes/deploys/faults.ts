@@ -1,0 +1,65 @@
+import assert from 'node:assert/strict';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { SeededCluster } from '../seeded-cluster.js';
+import type { SeededNode } from '../seeded-node.js';
+
+const DOWN_MS_MAX = 2_000;
+/** The cluster goes on without a node that has been silent for ten seconds. */
+const SILENT_MS = 10_000;
+
+export interface Strike {
+  readonly cluster: SeededCluster;
+  readonly node: SeededNode;
+  /** Resolves when the commands have ended. */
+  readonly ended: Promise<unknown>;
+}
+
+export interface Fault {
+  /** True if it ends or silences a node. If that node was running the release's code, the others rightly abandon the release. */
+  readonly stopsNode: boolean;
+  /** Resolves when all nodes run again. */
+  strike(strike: Strike): Promise<unknown>;
+}
+
+const restart = async (
+  cluster: SeededCluster,
+  nodes: readonly SeededNode[],
+  signal: 'SIGKILL' | 'SIGTERM',
+  meanwhile: () => unknown = () => undefined,
+): Promise<void> => {
+  await Promise.all(nodes.map((node) => node.stop(signal)));
+  await meanwhile();
+  await pause(cluster.simulation.upTo(DOWN_MS_MAX));
+  for (const node of nodes) node.start();
+};
+
+const standStill = (node: SeededNode, ms: number): Promise<void> => {
+  node.process!.pause(ms);
+  return pause(ms);
+};
+
+const stopping = (strike: Fault['strike']): Fault => ({ stopsNode: true, strike });
+
+export const FAULTS: Readonly<Record<string, Fault>> = {
+  kill: stopping(({ cluster, node }) => restart(cluster, [node], 'SIGKILL')),
+  stop: stopping(({ cluster, node }) => restart(cluster, [node], 'SIGTERM')),
+  'power failure': stopping(({ cluster, node }) => restart(cluster, [node], 'SIGKILL', () => node.disk.crash())),
+  'down until the end': stopping(({ cluster, node, ended }) => restart(cluster, [node], 'SIGKILL', () => ended)),
+  'empty disk': stopping(({ cluster, node }) => restart(cluster, [node], 'SIGKILL', () => node.emptyDisk())),
+  'all killed': stopping(({ cluster }) => restart(cluster, cluster.processes, 'SIGKILL')),
+  'short pause': {
+    stopsNode: false,
+    strike: ({ cluster, node }) => standStill(node, cluster.simulation.upTo(SILENT_MS / 2)),
+  },
+  'long pause': stopping(({ cluster, node }) => standStill(node, SILENT_MS * (0.7 + cluster.simulation.upTo(1)))),
+  split: {
+    stopsNode: false,
+    strike: async ({ cluster, node }) => {
+      const topic = cluster.simulation.pick(['orders', 'orders', 'usage', 'numbered']);
+      const { partitions } = node.admin.describe().topics.find(({ name }) => name === topic)!;
+      const words = ['topic', 'alter', topic, '--yes', '--partitions', String(2 * partitions.length)];
+      const { code, stderr } = await cluster.tideline(node, ...words);
+      assert(code === 0 || stderr.includes('was split'), `the split fails: ${stderr}`);
+    },
+  },
+};
