@@ -20,7 +20,7 @@ import { KeyLoad } from './key-load.js';
 import { checkArchives, checkLeaseWrites, checkLeaseReads } from './lease-checks.js';
 import { LEASE_TOPIC, LeaseLoad } from './lease-load.js';
 import { CHORES } from './life/chores.js';
-import { runLife } from './life/run.js';
+import { choresNamed, runLife } from './life/run.js';
 import { NativeChaosClient } from './native-client.js';
 import { NestChaosClient } from './nest-client.js';
 import { Pace } from './pace.js';
@@ -49,7 +49,7 @@ Exits 1 if anything is wrong.
 
 --groups: consumer groups of the client, kcat and Java, where these are there, while nodes that coordinate them or lead are killed and frozen.
 
---life: one application on three nodes, while an operator does the manual's chores, each at least once. --only selects chores.
+--life: one application on three nodes, while an operator does the manual's chores, each at least once. --only selects chores, as in 'deploy,split'.
 With --quick, the application writes less often.
 
 --soak: three nodes under a light load with constant data, for an hour by default. It fails if their memory, timers, files or metrics keep growing.
@@ -150,8 +150,8 @@ const readOptions = (): ChaosOptions | string => {
   if (basePort !== undefined && !(soak && Number.isInteger(basePort) && basePort > 0))
     return '--base-port is a port, and only for --soak';
   if (!(rate >= 1 && rate <= RATE_MAX)) return `--rate is 1 to ${RATE_MAX}`;
-  const names = life ? Object.keys(CHORES) : FAULTS.map(({ kind }) => kind);
-  if (!names.some((name) => name.includes(only))) return `--only ${only}: no ${life ? 'chore' : 'fault'} is called so`;
+  const isKnown = life ? choresNamed(only).length > 0 : FAULTS.some(({ kind }) => kind.includes(only));
+  if (!isKnown) return `--only ${only}: no ${life ? 'chore' : 'fault'} is called so`;
   return {
     minutes,
     seed,

@@ -33,7 +33,7 @@ interface EntryPage {
 }
 
 /** Reads the node's own copy of a view. */
-const rowsOn = async (node: LifeNode, view: string): Promise<Rows> => {
+export const rowsOn = async (node: LifeNode, view: string): Promise<Rows> => {
   const rows = new Map<string, unknown>();
   const url = `http://${node.httpAddress}/v1/views/${view}/entries?values=true&consistency=stale&limit=${PAGE_ENTRIES}`;
   for (let cursor: string | null = ''; cursor !== null;) {

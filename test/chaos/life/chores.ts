@@ -1,11 +1,14 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster, View } from '#api';
 import { SeededRng, randomBelow } from '#kernel';
-import { compareReaders } from './agreement.js';
+import { compareReaders, rowsOn } from './agreement.js';
 import { Application } from './application.js';
 import type { Operator } from './operator.js';
 
 export type Chore = (operator: Operator) => Promise<void>;
+
+/** The chore after which the nodes run a release. A life that has it does it first, so that the other chores meet such nodes. */
+export const DEPLOY = 'deploy';
 
 const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold', 'usage-totals', 'stream.by-user', 'stream.visits'];
 /** A new version needs the whole log, so `orders` keeps it. */
@@ -41,9 +44,23 @@ const addAndRemoveNode: Chore = async (operator) => {
   await operator.remove(operator.shuffled(operator.nodes)[0]);
 };
 
+/** Changes a projection, an aggregate of events and a stream, and no version. When the command returns, no node has the old results. */
+const deploy: Chore = async (operator) => {
+  const edition = operator.release.edition + 1;
+  await operator.deploy({ edition });
+  for (const node of operator.nodes) {
+    for (const view of ['order-totals', 'items-sold']) {
+      const rows = [...(await rowsOn(node, view)).values()] as { readonly edition: number }[];
+      const old = rows.find((row) => row.edition !== edition);
+      if (old !== undefined) throw new Error(`after the deploy, ${view} has ${JSON.stringify(old)} on ${node.name}`);
+    }
+  }
+};
+
 /** Follows docs/rolling-restarts.md#while-a-version-is-built. The old version stays registered until all nodes have switched, and goes with their next start. */
 const raiseVersion: Chore = async (operator) => {
   const version = operator.release.versions.at(-1)! + 1;
+  if (operator.hasDeployed) return operator.deploy({ versions: [version] });
   operator.release = { ...operator.release, versions: [version - 1, version] };
   await operator.restartInTurn();
   for (const node of operator.nodes) {
@@ -93,8 +110,12 @@ const burstOfBadEvents: Chore = async (operator) => {
     operator.tideline('import --topic payments --key customer', file),
   );
   await operator.untilStatus('shows', 'view-halted');
-  operator.release = { ...operator.release, format };
-  await operator.restartInTurn();
+  if (operator.hasDeployed) {
+    await operator.deploy({ format }, '--keep-states', 'balances');
+  } else {
+    operator.release = { ...operator.release, format };
+    await operator.restartInTurn();
+  }
   await operator.tideline('view replay balances --all');
 };
 
@@ -139,6 +160,7 @@ const backUpAndRestore: Chore = async (operator) => {
 };
 
 export const CHORES: Readonly<Record<string, Chore>> = {
+  [DEPLOY]: deploy,
   'rolling restart': (operator) => operator.restartInTurn(),
   'replaced disk': replaceDisk,
   'node added and removed': addAndRemoveNode,
@@ -149,3 +171,6 @@ export const CHORES: Readonly<Record<string, Chore>> = {
   'full memory': fillMemory,
   'backup and restore': backUpAndRestore,
 };
+
+export const deployFirst = (names: readonly string[]): string[] =>
+  names.toSorted((a, b) => Number(b === DEPLOY) - Number(a === DEPLOY));

@@ -2,10 +2,10 @@ import { expect, test } from '@jest/globals';
 import { passedRun } from '../passed-run.js';
 import { CHORES } from './chores.js';
 
-// Seeded nodes do all chores in every run (sim/nodes/every-chore), so one chore is enough to keep this program working.
-test('an application lives through a rolling restart of real processes', async () => {
-  const output = await passedRun('--life', '--quick', '--only', 'rolling restart', '--minutes', '0.01');
-  expect(output).toMatch(/^chores +rolling restart [1-9]/m);
+// Seeded nodes do all chores in every run (sim/nodes/every-chore), so one chore beside the real `tideline deploy` is enough here.
+test('an application lives through a deploy to real processes, and through their rolling restart', async () => {
+  const output = await passedRun('--life', '--quick', '--only', 'deploy,rolling restart', '--minutes', '0.01');
+  expect(output).toMatch(/^chores +deploy [1-9].*rolling restart [1-9]/m);
   expect(output).toMatch(/^calls .*write to ledger [1-9]/m);
 });
 

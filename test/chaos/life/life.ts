@@ -64,7 +64,7 @@ export class Life {
   /** A burst of bad events fixes `balances` under its version, which the status reports until that is raised (docs/rolling-restarts.md#raising-versions). */
   private async statusProblems(): Promise<Findings> {
     const { problems } = await this.operator.ask<Cluster>('cluster status');
-    const isFixed = this.operator.release.format > 0;
+    const isFixed = this.operator.release.format > 0 && !this.operator.hasDeployed;
     return problems
       .filter(({ code, detail }) => !(isFixed && code === 'view-code-changed' && detail.includes('view balances ')))
       .map(({ detail }) => detail);

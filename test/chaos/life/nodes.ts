@@ -11,6 +11,7 @@ export interface NodeSettings {
   /** The text of the file for `--views`. */
   readonly views: string;
   readonly memoryBytesMax: number;
+  readonly takesDeploys: boolean;
 }
 
 /** One machine: its ports, its data directory, its copy of the views, and the standalone node that runs there. */
@@ -56,6 +57,7 @@ export class LifeNode {
       `--base-port=${basePort}`,
       `--data-dir=${this.dataDir}`,
       `--memory-max=${settings.memoryBytesMax}`,
+      ...(settings.takesDeploys ? ['--deploys'] : []),
       ...(settings.join.length > 0 ? [`--join=${settings.join.map((node) => node.addressAt(PORTS.log)).join()}`] : []),
     ];
     this.isEndExpected = false;

@@ -22,8 +22,12 @@ export class Operator {
   readonly machines: readonly LifeNode[];
   /** The members of the cluster. */
   nodes: readonly LifeNode[];
-  /** What a node gets at its next start. */
-  release: Release = { versions: [1], format: 0 };
+  /** What a node gets at its next start, or what the next deploy brings. */
+  release: Release = { versions: [1], format: 0, edition: 0 };
+  /** Whether the nodes are started with `--deploys`. */
+  takesDeploys = false;
+  /** The files of `--views`, which nobody updates after the first deploy; null until then. */
+  private staleFiles: string | null = null;
   memoryBytesMax: number;
   model = new Model();
   /** True from the kill of all nodes until they are ready again. */
@@ -97,13 +101,32 @@ export class Operator {
     return new Map(this.nodes.map((node) => [node, idOf(node)]));
   }
 
+  /** Whether a release serves, so that a restart no longer changes the code. */
+  get hasDeployed(): boolean {
+    return this.staleFiles !== null;
+  }
+
+  private textOf(release: Release): string {
+    const views = this.site.parts.map((part) => part.views?.(release) ?? '').join('\n');
+    return `import * as views from 'tideline/views';\n${views}`;
+  }
+
+  /** Releases the changed code with `tideline deploy` and these further words. */
+  async deploy(changes: Partial<Release>, ...words: readonly string[]): Promise<void> {
+    const file = `${this.site.folder}/release.ts`;
+    this.staleFiles ??= this.textOf(this.release);
+    this.release = { ...this.release, ...changes };
+    this.site.writeFile(file, this.textOf(this.release));
+    await this.tideline('deploy', file, ...words);
+  }
+
   /** Starts a node with the present release, and waits for `/readyz`. */
   async start(node: LifeNode, joined = this.nodes): Promise<void> {
-    const views = this.site.parts.map((part) => part.views?.(this.release) ?? '').join('\n');
     this.journal.say(`  start ${node.name}`);
     node.start({
       join: joined,
-      views: `import * as views from 'tideline/views';\n${views}`,
+      views: this.staleFiles ?? this.textOf(this.release),
+      takesDeploys: this.takesDeploys,
       memoryBytesMax: this.memoryBytesMax,
     });
     await this.until(async () => [await node.whyUnready()].filter((reason) => reason !== null));

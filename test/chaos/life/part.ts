@@ -7,6 +7,8 @@ export interface Release {
   readonly versions: readonly number[];
   /** The highest format of a payment that the code handles. */
   readonly format: number;
+  /** Counts the changes of code for which nobody has raised a version, as only `tideline deploy` allows. */
+  readonly edition: number;
 }
 
 /** The entries that a view must have, by key. */

@@ -6,7 +6,7 @@ import { freeBasePort } from '../../support/free-ports.js';
 import { launchShortLivedServers } from '../../support/short-life-flags.js';
 import type { Sleeper } from '../sleeper.js';
 import { Verdicts, counts } from '../verdicts.js';
-import { CHORES } from './chores.js';
+import { CHORES, DEPLOY, deployFirst } from './chores.js';
 import { Journal } from './journal.js';
 import { Life } from './life.js';
 import { MACHINES, Operator } from './operator.js';
@@ -20,11 +20,14 @@ const TURN_MS = { usual: 100, quick: 400 };
 export interface LifeOptions {
   readonly minutes: number;
   readonly seed: number;
-  /** Only the chores whose names contain this text are done. */
+  /** Only the chores whose names contain this text are done. Commas separate several texts. */
   readonly only: string;
   readonly quick: boolean;
   readonly keep: boolean;
 }
+
+export const choresNamed = (only: string): string[] =>
+  Object.keys(CHORES).filter((name) => only.split(',').some((text) => name.includes(text)));
 
 class LifeRun {
   readonly verdicts = new Verdicts();
@@ -42,6 +45,7 @@ class LifeRun {
 
   async run(): Promise<void> {
     const { operator, options, journal, verdicts } = this;
+    operator.takesDeploys = choresNamed(options.only).includes(DEPLOY);
     await operator.startAll();
     await this.life.createTopics();
     await this.live(this.schedule());
@@ -61,9 +65,9 @@ class LifeRun {
 
   /** Yields the chores in shuffled rounds until the time is over. The first round is always completed. */
   private *schedule(): Generator<string> {
-    const names = Object.keys(CHORES).filter((name) => name.includes(this.options.only));
+    const names = choresNamed(this.options.only);
     const untilMs = performance.now() + this.options.minutes * 60_000;
-    yield* this.operator.shuffled(names);
+    yield* deployFirst(this.operator.shuffled(names));
     for (;;) {
       for (const name of this.operator.shuffled(names)) {
         if (performance.now() >= untilMs) return;

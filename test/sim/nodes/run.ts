@@ -1,4 +1,4 @@
-import { CHORES } from '../../chaos/life/chores.js';
+import { CHORES, DEPLOY, deployFirst } from '../../chaos/life/chores.js';
 import { Journal } from '../../chaos/life/journal.js';
 import { Life } from '../../chaos/life/life.js';
 import { Operator } from '../../chaos/life/operator.js';
@@ -36,6 +36,7 @@ const CHORES_PER_RUN = 2;
 const NOTES_SHOWN = 60;
 
 const TRAITS: Readonly<Record<string, Omit<SeededChore, 'run'>>> = {
+  [DEPLOY]: { needs: [orders] },
   'replaced disk': { isRough: true },
   'raised version': { needs: [orders, meter, visits] },
   'changed retention': { needs: [payments, billing, visits, bank] },
@@ -75,7 +76,7 @@ const MILD_CHORES = CHORE_NAMES.filter((name) => !SEEDED_CHORES[name].isRough);
 const ROUGH_CHORES = CHORE_NAMES.filter((name) => SEEDED_CHORES[name].isRough);
 
 export interface LifeOptions {
-  /** The one chore of the run, instead of those that the seed draws. */
+  /** The chores of the run, separated by commas, instead of those that the seed draws. */
   readonly only?: string;
   readonly onNote?: (line: string) => void;
 }
@@ -118,10 +119,11 @@ const live = async (cluster: SeededCluster, journal: Journal, chores: readonly s
       findings.length > 0 && journal.problem(`it is not so that ${what}: ${findings.join('; ')}`),
   });
   const [balancer, delays] = [new Balancer(operator, cluster), new Delays(cluster)];
+  operator.takesDeploys = chores.includes(DEPLOY);
   await operator.startAll();
   await life.createTopics();
   await life.live(async (app) => {
-    for (const name of operator.shuffled(chores)) {
+    for (const name of deployFirst(operator.shuffled(chores))) {
       delays.begin();
       await life.doChore(name, () => SEEDED_CHORES[name].run({ operator, cluster, delays, app }));
     }
@@ -142,7 +144,7 @@ export const runLife = async (seed: number, { only, onNote }: LifeOptions = {}):
     (text) => simulation.note(text),
     (problem) => simulation.fail(problem),
   );
-  const chores = only === undefined ? choresOf(seed, simulation) : [only];
+  const chores = only === undefined ? choresOf(seed, simulation) : only.split(',');
   const cluster = new SeededCluster(simulation);
   const { counts } = new CacheChecker(cluster);
   const failure = await simulation

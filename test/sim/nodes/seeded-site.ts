@@ -7,6 +7,7 @@ import type { Part } from '../../chaos/life/part.js';
 import type { Launch, NodeProcess, Site } from '../../chaos/life/site.js';
 import type { Ended } from '../../support/command-line.js';
 import { runCommand, runProgram } from './command-line.js';
+import { deployText } from './deploy-command.js';
 import { BASE_PORT, FOLDER, type SeededCluster } from './seeded-cluster.js';
 
 /** Every node is started with these in `--topics`. */
@@ -16,7 +17,7 @@ const TURN_MS_MAX = 1_500;
 const IMPORT_RECORDS_MAX = 1_000;
 const PATIENCE_MS = 60_000;
 
-/** The life test's site on seeded nodes. The command line opens real files, so four of its commands are replaced by the calls that they make. */
+/** The life test's site on seeded nodes. The command line opens real files, so five of its commands are replaced by the calls that they make. */
 export class SeededSite implements Site {
   readonly folder = FOLDER;
   readonly basePort = BASE_PORT;
@@ -54,6 +55,11 @@ export class SeededSite implements Site {
     const [path, option] = [args.at(-1)!, (name: string): string => args[args.indexOf(name) + 1]];
     const program = {
       import: () => this.import(addresses, { path, topic: option('--topic'), field: option('--key') }),
+      deploy: () =>
+        deployText(addresses, {
+          text: this.files.get(args[1])!,
+          keepStates: args.includes('--keep-states') ? [option('--keep-states')] : [],
+        }),
       backup: () => this.backUp(addresses, path),
       verify: () => this.verify(path),
       restore: () => this.restore({ root: path, dataDir: option('--data-dir') }),

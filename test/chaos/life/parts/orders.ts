@@ -9,12 +9,12 @@ const ITEMS_PER_ORDER = 20;
 /** One in so many writes is followed by one whose condition is out of date. */
 const STALE_EVERY = 4;
 
-const viewsOf = (version: number): string => `
+const viewsOf = (version: number, edition: number): string => `
   @views.View({ topic: 'orders', name: 'order-totals', version: ${version} })
   export class OrderTotals${version} {
     @views.Apply()
     added(order, { value: { customer, cents } }) {
-      return { customer, items: (order?.items ?? 0) + 1, cents: (order?.cents ?? 0) + cents, version: ${version} };
+      return { customer, items: (order?.items ?? 0) + 1, cents: (order?.cents ?? 0) + cents, version: ${version}, edition: ${edition} };
     }
   }
   export const revenue${version} = views.table('order-totals')
@@ -23,7 +23,7 @@ const viewsOf = (version: number): string => `
     .view({ name: 'revenue', version: ${version} });
   export const itemsSold${version} = views.events('orders')
     .groupBy(({ customer }) => ({ customer }))
-    .aggregate({ items: views.count(), version: views.max(() => ${version}) })
+    .aggregate({ items: views.count(), version: views.max(() => ${version}), edition: views.max(() => ${edition}) })
     .view({ name: 'items-sold', version: ${version} });`;
 
 const totalOf = (events: readonly Event[]) => ({
@@ -81,16 +81,16 @@ const shop = async (app: Application, customer: string): Promise<void> => {
 /** Events under conditions, their projection, a derived view of that, and one of the events. The three views get new versions. */
 export const orders: Part = {
   topics: ['orders --partitions 2'],
-  views: ({ versions }) => versions.map(viewsOf).join(''),
+  views: ({ versions, edition }) => versions.map((version) => viewsOf(version, edition)).join(''),
   write: (app) => Promise.all(CUSTOMERS.map((customer) => shop(app, customer))),
   follow: (app) => app.tail('orders'),
-  expected: (model, { versions }) => {
+  expected: (model, { versions, edition }) => {
     const [version, keys, customers] = [versions.at(-1), model.keysOf('orders'), model.byCustomer('orders')];
     return {
       orders: rowsOf(keys, (events) => events.at(-1)),
-      'order-totals': rowsOf(keys, (events) => ({ ...totalOf(events), version })),
+      'order-totals': rowsOf(keys, (events) => ({ ...totalOf(events), version, edition })),
       revenue: rowsOf(customers, (events, customer) => ({ customer, cents: centsOf(events), version })),
-      'items-sold': rowsOf(customers, (events, customer) => ({ customer, items: events.length, version })),
+      'items-sold': rowsOf(customers, (events, customer) => ({ customer, items: events.length, version, edition })),
     };
   },
 };

@@ -13,10 +13,10 @@ const GAP_MS = 1_000;
 const READ_EVERY = 3;
 
 /** The first stream's versions have different keys, and the second one passes each click on and reports each visit when it has ended. */
-const rekeyingOf = (version: number): string => `
+const rekeyingOf = (version: number, edition: number): string => `
   export const byUser = views.events('clicks')
     .map((click, { key }) => ({ device: key, click }))
-    .keyBy(({ click }) => click.customer + '/${version}')
+    .keyBy(({ click }) => click.customer + '/${version}.${edition}')
     .to('clicks-by-user', { name: 'by-user', version: ${version} });`;
 
 const visitsOf = (version: number): string => `
@@ -84,7 +84,7 @@ const tailRekeyed = async (app: Application): Promise<void> => {
  */
 export const visits: Part = {
   topics: ['clicks --partitions 2', 'clicks-by-user --partitions 2 --view none', 'visits --partitions 2 --view none'],
-  views: ({ versions }) => [rekeyingOf(versions.at(-1)!), ...versions.map(visitsOf), TOTALS].join(''),
+  views: ({ versions, edition }) => [rekeyingOf(versions.at(-1)!, edition), ...versions.map(visitsOf), TOTALS].join(''),
   write: browse,
   follow: tailRekeyed,
   expected: (model) => ({
