@@ -30,6 +30,8 @@ import type { ViewHost } from './view-host.js';
 
 /** A fault counts once it has lasted this long. The new version may, for example, meet a bad event a moment before the serving one does. */
 const FAULT_MS_MIN = 1_000;
+/** After the switch, a fault makes the command advise a rollback. A partition that has found no source looks again after two seconds. */
+const SERVED_FAULT_MS_MIN = 5_000;
 const DRAIN_MS = 1_000;
 
 export interface ViewCodeHostParts {
@@ -241,7 +243,8 @@ export class ViewCodeHost extends CodeHost {
   private lasting(all: readonly Progress[]): Progress {
     const progress = joinedProgress(all);
     this.faultSinceMs = progress.faults.length === 0 ? null : (this.faultSinceMs ?? this.nowMs);
-    const isNew = this.faultSinceMs !== null && this.nowMs - this.faultSinceMs < FAULT_MS_MIN;
+    const faultMsMin = this.next === null ? SERVED_FAULT_MS_MIN : FAULT_MS_MIN;
+    const isNew = this.faultSinceMs !== null && this.nowMs - this.faultSinceMs < faultMsMin;
     return isNew ? { faults: [], waits: [...progress.waits, 'a fault is being checked'] } : progress;
   }
 
