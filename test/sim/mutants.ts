@@ -602,8 +602,8 @@ export const MUTANTS = {
   'migration-skips-the-replay': [
     {
       file: 'apps/materializer/src/projections/state-migration.js',
-      find: 'const hosted = await replay.until(',
-      replace: 'start.view.advance({ offset: firstOffset - 1, logTime: 0 }, null); const hosted = await replay.until(',
+      find: 'let hosted = await replay.until(',
+      replace: 'start.view.advance({ offset: firstOffset - 1, logTime: 0 }, null); let hosted = await replay.until(',
     },
   ],
   'discards-cover-later-events': [

@@ -176,3 +176,17 @@ test(
     }
   }),
 );
+
+test(
+  'a release that corrects a halted projection keeps its states and its skipped events',
+  onSeededNodes(async (cluster) => {
+    const nodes = await cluster.start(DEPLOYING);
+    const [node] = nodes;
+    await count(node, [1]);
+    for (let left = 2; left > 0; left--) await count(node, Array<number>(600).fill(2));
+    await untilTrue('the halt', async () => (await ask(node, '/v1/views/sums/entries/k')).json.code === 'view-halted');
+    await deployText([node.nativeAddress], { text: sumsUpTo(2), keepStates: ['sums'] });
+    expect((await cluster.tideline(node, 'view', 'replay', 'sums', '--all')).code).toBe(0);
+    for (const each of nodes) expect(await call(each, '/v1/views/sums/entries/k')).toBe(2_401);
+  }),
+);
