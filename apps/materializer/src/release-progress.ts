@@ -1,10 +1,13 @@
 /* Tells how far a host has got with the views of a release, and what is wrong with them. */
 import { NO_OFFSET, confidential, revealed, viewNameOf } from '#kernel';
+import type { LogTopic } from '#command-log';
 import { choicesFor, type Progress } from '#view-files';
-import { StreamDefinition, type Indexes } from '#views';
+import { StreamDefinition, type Indexes, type PlannedViews } from '#views';
 import type { DerivedVersions } from './derived/derived-versions.js';
 import { isOpen } from './partition/hosted-view.js';
+import { firstTopicsOf } from './planned-code.js';
 import type { ProjectedView } from './projections/projected-view.js';
+import { rejectionOf } from './projections/projection-versions.js';
 
 export const joinedProgress = (all: readonly Progress[]): Progress => ({
   faults: [...new Set(all.flatMap(({ faults }) => faults))],
@@ -54,6 +57,26 @@ export const progressOfIndexes = (view: string, all: readonly Indexes[]): Progre
     return faultOf(view, `its indexes cannot be built: ${stopped.haltReason ?? stopped.stopped?.message}`);
   const percents = all.filter(({ isBuilding }) => isBuilding).map(({ builtPercent }) => builtPercent);
   return { faults: [], waits: percents.length === 0 ? [] : [`the indexes of ${view} ${Math.min(...percents)} %`] };
+};
+
+/** Returns what would keep the streams from running. They are not built before the switch, so a host would find it out too late. */
+export const obstaclesOfStreams = (views: PlannedViews, topics: readonly LogTopic[]): string[] => {
+  const topicNamed = (name: string): LogTopic | undefined => topics.find((topic) => topic.name === name);
+  const declared = firstTopicsOf(views);
+  return views.projections.flatMap((stream) => {
+    if (!(stream instanceof StreamDefinition)) return [];
+    return [
+      rejectionOf(stream, topicNamed(stream.topic), topics) || [],
+      stream.writtenTopics.flatMap((name) =>
+        topicNamed(name) ? [] : `there is no topic ${name}. Declare it, or create it first`,
+      ),
+      stream.lookedUp.flatMap((name) =>
+        topicNamed(name) || declared.has(name) ? [] : `there is no view ${name} to look up`,
+      ),
+    ]
+      .flat()
+      .map((obstacle) => `view ${stream.name}: ${obstacle}`);
+  });
 };
 
 /** The events that a view has skipped, or the rows that it has left out. */

@@ -19,6 +19,7 @@ import { firstTopicsOf, giversOf, plannedViewsOf, projectionsOf, type PlannedCod
 import { databaseFaultsOf } from './release-database.js';
 import {
   joinedProgress,
+  obstaclesOfStreams,
   progressOfDerived,
   progressOfIndexes,
   progressOfProjection,
@@ -217,11 +218,14 @@ export class ViewCodeHost extends CodeHost {
     });
     if (next.streamFaults === 'untried') void this.tryStreams(next, allowsSkips);
     const { streamFaults } = next;
+    const { topics } = this.parts.log;
+    const present = obstaclesOfStreams(this.serving.views, topics);
+    const obstacles = obstaclesOfStreams(next.views, topics).filter((each) => !present.includes(each));
     return this.lasting([
       ...projected.staged.map(progressOfProjection),
       ...Array.from(derived.staged.values(), (versions) => progressOfDerived(versions, this.nowMs)),
       ...this.stagedIndexes(),
-      { faults: skipping, waits: [] },
+      { faults: [...obstacles, ...skipping], waits: [] },
       typeof streamFaults === 'string'
         ? { faults: [], waits: ['the streams are being tried'] }
         : { faults: streamFaults, waits: [] },

@@ -70,6 +70,11 @@ test('changed code gets a new version, a view that names its source by a text fo
 test.each([
   ['a projection that skips events', shop({ fee: 'JSON.parse("{")' }), 'view totals skips 3 events'],
   ['a stream that fails at its events', shop({ sent: 'JSON.parse("{")' }), 'view stream.sending skips 3 events'],
+  [
+    'a stream without its target',
+    shop({ more: "export const lost = events(payments).to('nowhere', { name: 'lost', version: 1 });" }),
+    'view stream.lost: there is no topic nowhere',
+  ],
   ['a function that never returns', shop({ fee: '(() => { for (let i = 0; ; ) i++; })()' }), 'view totals: version'],
   [
     'a timer',
