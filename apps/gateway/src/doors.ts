@@ -44,10 +44,12 @@ export class Doors implements OnApplicationBootstrap {
 
   async onApplicationBootstrap(): Promise<void> {
     const { options, connections, machine, stop } = this.gateway;
-    stop.at(
-      'logs',
-      whenShortOfFiles(() => connections.shed()),
-    );
+    // Only sockets have descriptors to give up. A simulated process that is killed would also stay in the list for good, with its memory.
+    if (machine.hasSockets)
+      stop.at(
+        'logs',
+        whenShortOfFiles(() => connections.shed()),
+      );
     for (const [name, door] of Object.entries<Door>(machine.hasSockets ? DOORS : { native: nativeDoor })) {
       if (stop.hasBegun) return;
       const open = await door.listen(this.gateway, options[door.portOption]);
