@@ -22,7 +22,7 @@ export class Operator {
   readonly machines: readonly LifeNode[];
   /** The members of the cluster. */
   nodes: readonly LifeNode[];
-  /** What a node gets at its next start, or what the next deploy brings. */
+  /** A node gets this release at its next start, or with the next deploy. */
   release: Release = { versions: [1], format: 0, edition: 0 };
   /** Whether the nodes are started with `--deploys`. */
   takesDeploys = false;

@@ -20,7 +20,7 @@ export interface ServedView {
 
 export interface ServedVersion {
   readonly version: number;
-  /** What `codePrintOf` takes for it. */
+  /** `codePrintOf` finds the print of its code by this object. */
   readonly declaration: object;
 }
 

@@ -34,7 +34,7 @@ const ownStepsOf = (view: ViewDefinition): ChainStep[] => {
   return [...steps];
 };
 
-/** Of a derived view, only the aggregates of events last. Tells whether that is one aggregate, on the line of the view's first source. */
+/** A derived view keeps only its aggregates of events. Tells whether it has one such aggregate, on the line of its first source. */
 const lastsUpToAggregate = (view: ViewDefinition): boolean => {
   const lasting = ownStepsOf(view).filter((step) => step.kind === 'aggregate' && eventsOf(step) !== null);
   if (!(view instanceof DerivedDefinition) || lasting.length !== 1) return false;

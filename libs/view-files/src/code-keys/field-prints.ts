@@ -8,7 +8,7 @@ import { conversionsOf } from '../filters/schema-hashes.js';
 const WRAPPED = /\b(value|def|defaultValue|catchValue)\b/;
 const STRING_OR_LAYOUT = /(['"`])((?:\\.|(?!\1)[^\\])*)\1|\/\/.*|\/\*[^]*?\*\/|[\s,;]+/g;
 
-/** What the files tell about a topic's schemas. */
+/** The code of a topic's schemas, as the files have it. */
 export interface SchemaCode {
   /** False if the environment may decide a default, whose value is then left out. */
   readonly hasFixedValues: boolean;

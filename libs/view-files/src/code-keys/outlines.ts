@@ -30,7 +30,7 @@ export interface StatementOutline extends Outline {
   readonly declaringCalls: readonly DeclaringCall[];
 }
 
-/** What `StatementReader` has found out about a statement and its file. */
+/** The names that `StatementReader` has found in a statement and in its file. */
 export interface StatementNames {
   /** The uses of each expression that names something outside the statement's functions. */
   readonly uses: ReadonlyMap<Node, readonly NamePath[]>;

@@ -5,7 +5,7 @@ import type { Proposal } from './release-history.js';
 import type { VersionedCode } from './version-assignment.js';
 
 /**
- * What a host last served with assigned versions, as `releases/serving.json` in its data directory. It starts from that again. The logs
+ * A host notes the code that it serves with assigned versions in `releases/serving.json`, and starts from that note again. The logs
  * remember those versions, so a start with mere `--views` needs them too: a lower version would count as one that was replaced.
  */
 export interface CodeNote extends VersionedCode {

@@ -4,7 +4,7 @@ import type { KnownRelease, Proposal } from './release-history.js';
 import type { ReleaseLog } from './release-log.js';
 import { hostsOf } from './release-turns.js';
 
-/** What `tideline deploy` asks for. `after` is the number of the last release that it has seen. */
+/** The request of `tideline deploy`. `after` is the number of the last release that it has seen. */
 export type ReleaseOrder = Omit<Proposal, 'number' | 'id' | 'user' | 'time'> & { readonly after: number };
 
 export interface ReleaseDeskParts {

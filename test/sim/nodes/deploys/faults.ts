@@ -59,7 +59,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       const { partitions } = node.admin.describe().topics.find(({ name }) => name === topic)!;
       const words = ['topic', 'alter', topic, '--yes', '--partitions', String(2 * partitions.length)];
       const { code, stderr } = await cluster.tideline(node, ...words);
-      assert(code === 0 || stderr.includes('was split'), `the split fails: ${stderr}`);
+      // A run may strike one topic twice, and a topic cannot grow again at once.
+      assert(code === 0 || /was split|has just gained partitions/.test(stderr), `the split fails: ${stderr}`);
     },
   },
 };

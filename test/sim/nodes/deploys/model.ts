@@ -1,4 +1,4 @@
-/* What each view must answer under each release. */
+/* The model gives the answers that each view must have under each release. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Edition, Part } from './editions.js';
 

@@ -21,14 +21,14 @@ const PART_OF_FLAW: Readonly<Record<Flaw, readonly Part[]>> = {
   'states would be lost': CARRIED,
 };
 
-/** What a team can do in one go. */
+/** A team does one of these at a time. */
 export const ACTIONS = ['change', 'bad release', 'cancel', 'rollback', 'two at once'] as const;
 export type Action = (typeof ACTIONS)[number];
 
 /** One run of the command, and what has come of it. */
 export interface Attempt {
   readonly edition: Edition;
-  /** What the command has printed if it has exited with 1; otherwise null. */
+  /** The command's output if it has exited with 1; otherwise null. */
   readonly error: string | null;
 }
 

@@ -20,7 +20,7 @@ export const CACHE_IS_OFF = 'the option view-cache is off';
 export const isWorthResuming = (records: number, rows: number): boolean =>
   records <= Math.max(FEW_CHANGES, rows / BUILT_ROWS_PER_CHANGE);
 
-/** What decides a state beside the entries of its sources. */
+/** The key covers all that decides a state, beside the entries of its sources. */
 export interface CacheKey {
   readonly parts: CacheHead['key'];
   /** Those of each declaration whose functions make the state. */
