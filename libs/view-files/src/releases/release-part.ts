@@ -1,5 +1,5 @@
-import type { CommandLog, LogPorts } from '#command-log';
-import { birthOf, isTidelineError, toTidelineError, type Clock } from '#kernel';
+import type { LogPorts } from '#command-log';
+import { allowsTrimming, birthOf, isTidelineError, toTidelineError, type Clock } from '#kernel';
 import { versionedViewsOf, type VersionedView } from '#views';
 import type { LoadedDeclarations } from '../exported-declarations.js';
 import type { CodeHost, Progress } from './code-host.js';
@@ -156,7 +156,7 @@ export class ReleasePart {
     if (unknown !== undefined) throw refusedRelease(`the release has no view ${unknown}. It has: ${names.join(', ')}`);
     const logs = new Map<string, LogState>();
     for (const topic of new Set(views.flatMap(({ countedTopics }) => countedTopics)))
-      logs.set(topic, await logStateOf(ports.log, topic));
+      logs.set(topic, await logStateOf(ports, topic));
     const assignment = assignVersions(
       views,
       last,
@@ -238,11 +238,13 @@ const assertNoFault = (progress: Progress): Progress => {
 };
 
 /** A topic that the release adds has lost nothing. */
-const logStateOf = async (log: CommandLog, name: string): Promise<LogState> => {
+const logStateOf = async ({ log, cluster }: LogPorts, name: string): Promise<LogState> => {
   const topic = log.topics.find((each) => each.name === name);
   let isWhole = topic?.external?.compacts !== true;
   for (let partition = 0; isWhole && partition < (topic?.partitions ?? 0); partition++)
     isWhole =
       (await log.extent({ topic: name, partition })).firstOffset <= (birthOf(topic!, partition)?.fence ?? 0) + 1;
-  return { isWhole, isExternal: topic?.external !== undefined };
+  const { retention } = cluster!.describe().topics.find((each) => each.name === name) ?? {};
+  const hasRetention = retention !== undefined && allowsTrimming(retention);
+  return { isWhole, hasRetention, isExternal: topic?.external !== undefined };
 };

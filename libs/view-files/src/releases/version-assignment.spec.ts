@@ -16,9 +16,13 @@ const FIRST: VersionedView = {
 const HARMLESS = { print: print('b', 'a') };
 const CHANGED = { print: print('b', 'b') };
 
-const released = (log: 'whole' | 'trimmed' | 'external', option?: 'keepStates' | 'forget'): StartRule =>
+const released = (
+  log: 'whole' | 'not trimmed yet' | 'trimmed' | 'external',
+  option?: 'keepStates' | 'forget',
+): StartRule =>
   releaseRule({ keepStates: [], forget: [], ...(option && { [option]: ['totals'] }) }, () => ({
-    isWhole: log === 'whole',
+    isWhole: log === 'whole' || log === 'not trimmed yet',
+    hasRetention: log === 'not trimmed yet' || log === 'trimmed',
     isExternal: log === 'external',
   }));
 
@@ -34,6 +38,8 @@ test.each<[string, Partial<VersionedView>, Partial<VersionedView>, StartRule, st
   ['code that no print covers may have changed', { print: print('a', 'a', false) }, {}, released('whole'), '3 log'],
   ['a whole log gives exact states', {}, HARMLESS, released('whole'), '3 log'],
   ['a harmless change costs no states', {}, HARMLESS, released('trimmed'), '3 carried'],
+  ['a retention may trim the log at any moment', {}, HARMLESS, released('not trimmed yet'), '3 carried'],
+  ['changed code still finds its events', {}, CHANGED, released('not trimmed yet'), '3 log'],
   ['migrated states are not those of the log', { migratesFrom: 1 }, HARMLESS, released('whole'), '3 carried'],
   ['the hosts judge changed code on a trimmed log', {}, CHANGED, released('trimmed'), '3 log'],
   ['a leftover from forgets nothing', { from: 'retained' }, CHANGED, released('trimmed'), '3 log'],

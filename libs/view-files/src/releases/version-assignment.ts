@@ -97,6 +97,8 @@ export interface StateChoices {
 /** A `whole` log has every event that was ever appended. */
 export interface LogState {
   readonly isWhole: boolean;
+  /** Each replica applies a retention in its own time, so a log that is whole on its leader may be trimmed on a host. */
+  readonly hasRetention: boolean;
   readonly isExternal: boolean;
 }
 
@@ -137,8 +139,10 @@ export const releaseRule =
     }
     if (view.from !== null && (isRaised || (was !== undefined && was.from !== view.from))) return 'declared';
     const comesFromLog = before.start !== 'carried' && before.migratedAt === 0 && (was ?? view).from !== 'latest';
+    const mayCarry = code === 'harmless' && !isRaised && !hasLaterForm;
+    if (mayCarry && !view.hasArchive && logs.some(({ hasRetention }) => hasRetention)) return 'carried';
     if (comesFromLog && logs.every(({ isWhole }) => isWhole)) return 'log';
-    if (code === 'harmless' && !isRaised && !hasLaterForm) {
+    if (mayCarry) {
       if (!view.hasArchive) return 'carried';
       throw refusedRelease(
         `view ${name} can keep its states, but not its archive. To accept that, pass --keep-states ${name}`,
