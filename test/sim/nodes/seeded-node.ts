@@ -240,8 +240,17 @@ export class SeededNode {
 
   /** Whether the node leads the first partition of a topic, which may be a hidden one. */
   leads(topic: string): boolean {
+    return this.firstPartitionOf(topic)?.isLeader === true;
+  }
+
+  /** Whether the node's own replica of a topic's first partition has lost its first records. Each replica trims in its own time. */
+  hasTrimmed(topic: string): boolean {
+    return (this.firstPartitionOf(topic)?.reads.start.logStartOffset ?? 0) > 1;
+  }
+
+  private firstPartitionOf(topic: string): ReturnType<LogProcess['node']['group']> | undefined {
     const described = this.log?.commandLog.ports.cluster?.describe().topics.find(({ name }) => name === topic);
-    return described !== undefined && this.log!.node.group(described.partitions[0].group)?.isLeader === true;
+    return described && this.log!.node.group(described.partitions[0].group);
   }
 
   emptyDisk(): void {

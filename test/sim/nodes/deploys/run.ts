@@ -65,7 +65,8 @@ class DeployRun {
     // A node without the note of a release starts from its files, and half of the runs meet their first fault like that.
     if (simulation.upTo(2) < 1) await this.release('change', null);
     await releaseWithFault();
-    await untilTrue('usage to be trimmed', async () => (await client.extent('usage', 0)).firstOffset > 1);
+    // A host that still had the whole log would rightly build a changed view from it.
+    await untilTrue('usage to be trimmed', async () => nodes.every((node) => node.hasTrimmed('usage')));
     this.team.isTrimmed = true;
     await releaseWithFault();
     await this.release('change', null);
