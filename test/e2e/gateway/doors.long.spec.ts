@@ -33,6 +33,8 @@ const ADMIN = 'admin default';
 /** Any rule about a topic lets its user see that the topic exists. */
 const DESCRIBE = 'monitor default';
 const MANAGE = 'admin';
+const DEPLOY = 'deploy';
+const ARCHIVE = { hash: '0'.repeat(32), offsets: [1] };
 
 const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'GET /': 'open',
@@ -91,6 +93,11 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'POST /v1/cluster/members/:node/replace': MANAGE,
   'POST /v1/cluster/recover': { needs: MANAGE, body: { lost: 'mars' } },
   'POST /v1/cluster/partitions/:topic/:partition/leader': { needs: MANAGE, body: { node: 1 } },
+  'GET /v1/releases': DEPLOY,
+  'POST /v1/releases': { needs: DEPLOY, body: { after: 0, packages: ARCHIVE, own: ARCHIVE } },
+  'GET /v1/releases/pieces': { needs: DEPLOY, path: '/v1/releases/pieces?offset=1' },
+  'POST /v1/releases/pieces': { needs: DEPLOY, body: { base64: 'AA==' } },
+  'DELETE /v1/releases/staged': DEPLOY,
   'GET /v1/views': 'anybody',
   'GET /v1/views/:view': DESCRIBE,
   'GET /v1/views/:view/archive': READ,
@@ -324,6 +331,7 @@ const ALL_BUT: Readonly<Record<string, readonly string[]>> = {
   [ADMIN]: ['read,write *', 'monitor', 'admin other*'],
   'admin absent': ['read,write *', 'monitor', 'admin default'],
   monitor: ['read,write *', 'admin default'],
+  [DEPLOY]: ['read,write *', 'monitor', 'admin default'],
   [MANAGE]: ['read,write *', 'monitor', 'admin default'],
 };
 /** Returns the name of a user who lacks one of the needed rules. */

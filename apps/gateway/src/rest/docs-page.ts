@@ -127,6 +127,7 @@ const tags = [
   { name: 'groups', description: 'Consumer groups and their offsets' },
   { name: 'history', description: "A node's metric samples" },
   { name: 'cluster', description: 'Nodes, partition leaders and cluster maintenance' },
+  { name: 'releases', description: 'Release changed topics, views and streams, as tideline deploy does' },
   { name: 'users', description: 'Users, tokens and access rules' },
   { name: 'login', description: 'Cookie login for browsers' },
   { name: 'probes', description: 'Health checks, metrics and documentation' },

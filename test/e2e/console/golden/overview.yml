@@ -26,6 +26,8 @@
     - /url: "#/archive"
   - link "Cluster":
     - /url: "#/cluster"
+  - link "Releases":
+    - /url: "#/releases"
   - link "Users":
     - /url: "#/users"
 - main:
