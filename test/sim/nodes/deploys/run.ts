@@ -26,8 +26,6 @@ const NOTES_SHOWN = 60;
 const DRAWN_ACTIONS: readonly Action[] = ['change', 'change', ...ACTIONS];
 const CANCELLED = /has cancelled it/;
 const STOPPED = /has stopped while it ran the release's code/;
-/** The first host may be the only one that has the states which a new version carries over, so they can be lost with its disk. */
-const NO_SOURCE = /cannot be built: .* there is no snapshot/;
 
 export const FAULT_NAMES = Object.keys(FAULTS);
 
@@ -94,7 +92,6 @@ class DeployRun {
     const excuses = [
       ...(action === 'cancel' ? [CANCELLED] : []),
       ...(fault !== null && FAULTS[fault].stopsNode ? [STOPPED] : []),
-      ...(fault === 'empty disk' ? [NO_SOURCE] : []),
     ];
     const outcomes: string[] = [];
     for (const attempt of attempts) outcomes.push(await team.judge(attempt, excuses));
