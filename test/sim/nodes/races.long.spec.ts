@@ -3,6 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster, TopicList } from '#api';
 import { untilTrue } from '../../support/until-true.js';
 import { deployText } from './deploy-command.js';
+import { isAt } from './deploys/moments.js';
 import { ask, call } from './rest-calls.js';
 import { onSeededNodes } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
@@ -188,5 +189,39 @@ test(
     await deployText([node.nativeAddress], { text: sumsUpTo(2), keepStates: ['sums'] });
     expect((await cluster.tideline(node, 'view', 'replay', 'sums', '--all')).code).toBe(0);
     for (const each of nodes) expect(await call(each, '/v1/views/sums/entries/k')).toBe(2_401);
+  }),
+);
+
+test(
+  'a release keeps the states of a view although the only host that has carried them over loses its disk',
+  onSeededNodes(async (cluster) => {
+    const trimmed = (max: number): string => `${sumsUpTo(max)}
+      import { topic } from 'tideline/views';
+      import { z } from 'zod';
+      export const counts = topic('counts', { value: z.number(), retention: { ms: 1000 } });`;
+    const nodes = await cluster.start({ args: ['--deploys', '--snapshot-interval-ms=1000'], views: trimmed(1) });
+    const [first, second, third] = nodes;
+    let sum = 0;
+    const countUntil = async (isOver: () => boolean): Promise<void> => {
+      for (; !isOver(); sum++) await count(second, [1]).then(() => pause(50));
+    };
+    await countUntil(() => nodes.every((node) => node.hasTrimmed('counts')));
+    // The other hosts begin to build only after they have replaced their snapshots from before the start record.
+    const gate = Promise.withResolvers<void>();
+    for (const { releases } of [second, third]) {
+      const { host } = releases!['process']!;
+      const topicsProgress = host.topicsProgress.bind(host);
+      host.topicsProgress = () => gate.promise.then(topicsProgress);
+    }
+    const deployed = deployText([second.nativeAddress], { text: trimmed(2), keepStates: ['sums'] });
+    await countUntil(() => isAt('ready', first, 1));
+    const untilMs = Date.now() + 5_000;
+    await countUntil(() => Date.now() > untilMs);
+    await first.stop('SIGKILL');
+    first.emptyDisk();
+    gate.resolve();
+    await deployed;
+    await count(second, [2]);
+    for (const node of [second, third]) expect(await call(node, '/v1/views/sums/entries/k')).toBe(sum + 2);
   }),
 );

@@ -14,12 +14,14 @@ const RETRY_MS = 1_000;
 interface StageParts {
   readonly host: PartitionHost;
   readonly rounds: SnapshotRounds | null;
+  /** Whether the version belongs to a release that does not serve yet. */
+  readonly isStaged: () => boolean;
 }
 
 /** Keeps a partition of a projection and the start records in its log in agreement (libs/wire start-record.ts). */
-export const followStartRecords = (start: PartitionStart, host: PartitionHost, rounds: SnapshotRounds | null): void => {
+export const followStartRecords = (start: PartitionStart, parts: StageParts): void => {
   const { version } = start.sources;
-  if (version === null || host.bookmarks === undefined) return;
+  if (version === null || parts.host.bookmarks === undefined) return;
   start.opened.subscribe((partition) => {
     if (partition.external !== null) return;
     partition.applied.pipe(first(() => partition.projection!.isOverruled, null)).subscribe(() => {
@@ -28,13 +30,13 @@ export const followStartRecords = (start: PartitionStart, host: PartitionHost, r
       version.isRecordKnown ||= cause === 'start';
       void start.rebuild({ fault: { partition, reason, goodThrough } });
     });
-    void recordStages(partition, version.records, { host, rounds });
+    void recordStages(partition, version.records, parts);
   });
 };
 
 /** Repeats `recordStage` until nothing is left to tell: at an interval, and after each snapshot, since those let the log be trimmed. */
 const recordStages = async (hosted: HostedPartition, records: StartRecords, parts: StageParts): Promise<void> => {
-  const { host, rounds } = parts;
+  const { host, rounds, isStaged } = parts;
   const written = rounds?.written.pipe(filter((each) => each === hosted)) ?? NEVER;
   const closed = hosted.applied.pipe(
     ignoreElements(),
@@ -44,9 +46,10 @@ const recordStages = async (hosted: HostedPartition, records: StartRecords, part
   for (let delayMs = 0; !hosted.isClosed;) {
     await firstValueFrom(merge(after(host.scheduler, delayMs), written, closed));
     const { snapshotOffset } = hosted;
+    const checkMs = isStaged() ? RETRY_MS : CHECK_MS;
     try {
       if (hosted.isClosed || (await recordStage(hosted, records, parts))) return;
-      delayMs = hosted.snapshotOffset === snapshotOffset ? CHECK_MS : 0;
+      delayMs = hosted.snapshotOffset === snapshotOffset ? checkMs : 0;
     } catch {
       delayMs = RETRY_MS;
     }
@@ -60,7 +63,7 @@ const recordStages = async (hosted: HostedPartition, records: StartRecords, part
 const recordStage = async (
   hosted: HostedPartition,
   records: StartRecords,
-  { host, rounds }: StageParts,
+  { host, rounds, isStaged }: StageParts,
 ): Promise<boolean> => {
   const { definition, start, isOverruled } = hosted.projection!;
   if (hosted.level < LEVEL_OF.startRecords || isOverruled || hosted.haltedError !== null) return false;
@@ -78,7 +81,8 @@ const recordStage = async (
     await new Promise<void>((resolve, reject) => {
       hosted.waiters.add(offset, CHECK_MS, (error) => (error === null ? resolve() : reject(error)));
     });
-  const stage: StartStage = isTrimmed && hosted.snapshotOffset > 0 ? 'final' : 'built';
+  // A staged version has given no answer, and its predecessor still counts. If its only host loses its disk, it may thus begin again.
+  const stage: StartStage = isTrimmed && hosted.snapshotOffset > 0 && !isStaged() ? 'final' : 'built';
   if (last?.stage !== stage && !hosted.isClosed) await records.append(last, { ...start, stage });
   return false;
 };

@@ -28,6 +28,7 @@ import {
 import type { HeldVersion, StartRecord } from '#wire';
 import type { PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
+import type { HostedViews } from '../partition/hosted-views.js';
 import type { Beginning, PartitionHistory, Start, StartRequest, Wanted } from '../partition/starting/start-sources.js';
 import type { HeldVersions } from './held-versions.js';
 import type { StateMigration } from './state-migration.js';
@@ -44,7 +45,7 @@ export interface VersionBeginningOptions {
   readonly view: HostedView;
   readonly partition: number;
   readonly mapOptions: MapViewOptions;
-  readonly views: ReadonlyMap<string, HostedView>;
+  readonly views: HostedViews;
   readonly held: HeldVersions;
   /** Makes the first states of a version that has `migrate`; null for any other. */
   readonly migration: StateMigration | null;
@@ -190,11 +191,17 @@ export class VersionBeginning implements Beginning {
     request: StartRequest,
   ): Promise<Omit<StartRecord, 'sequence'> | null> {
     const { definition, target } = this;
-    const { host, held, migration } = this.options;
+    const { host, view, views, held, migration } = this.options;
     const versions = await held.anywhere({ topicId: target.id, view: this.name, partition: target.partition });
     const own = versions.filter(({ id }) => id === definition.id);
     const predecessors = this.predecessorsAmong(versions);
-    for (const { offset } of own) if (await history.logHas(offset + 1)) return null;
+    for (const { offset } of own) {
+      if (!(await history.logHas(offset + 1))) continue;
+      // The host that has carried the states over stores them at once. A refusal until then would end a sound release.
+      if (migration !== null && views.isStaged(view) && !view.partitions[target.partition])
+        throw new TidelineError('not-ready', `view ${definition.id} waits for the first snapshot of another host`);
+      return null;
+    }
     const hasSnapshots = own.some((each) => each.hasSnapshots);
     if (last?.stage === 'final' || (!mayForget(this.definition) && hasSnapshots)) {
       const later = predecessors.map(viewVersionOf).find((version) => version > definition.version);
