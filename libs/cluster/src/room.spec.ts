@@ -44,7 +44,9 @@ test('the advice for a full disk names the topic that frees the most, and the co
   expect(mostToFree([sessions, events], bytesOf)).toBe(
     'Give the node a larger disk, or delete the older half of the records of events. That frees up to 450 MiB: tideline topic alter events --retention 450MiB',
   );
-  expect(mostToFree([sessions], bytesOf)).toBe('Give the node a larger disk.');
+  expect(mostToFree([sessions, topic('__tideline.releases', [3], 'none')], bytesOf)).toBe(
+    'Give the node a larger disk.',
+  );
 });
 
 test('a node logs once when its views fill their memory, and once when they no longer do', () => {

@@ -1,6 +1,7 @@
 import {
   TidelineError,
   formatByteSize,
+  isReservedName,
   keepsEveryKey,
   nodeOfCopy,
   type GroupId,
@@ -147,7 +148,7 @@ type StoredTopic = Pick<TopicEntry, 'name' | 'partitions' | 'retention' | 'confi
 export const mostToFree = (topics: Iterable<StoredTopic>, bytesOf: (group: GroupId) => number): string => {
   let most = { frees: 0, topic: '', kept: '' };
   for (const { name, partitions, retention, view, configs, compact } of topics) {
-    if (retention === 'state' || compact || keepsEveryKey(configs)) continue;
+    if (retention === 'state' || compact || keepsEveryKey(configs) || isReservedName(name)) continue;
     const bytes = partitions.reduce((sum, group) => sum + bytesOf(group), 0);
     // A map needs no old records; of other topics the older half goes.
     const isMap = view.kind === 'map';
