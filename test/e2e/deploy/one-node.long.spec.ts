@@ -209,3 +209,20 @@ test('a node that cannot load the serving release says so, takes no writes, and 
   ]);
   await team.untilNoProblem();
 });
+
+test('a release whose settings the deployer may not change is refused before the switch', async () => {
+  const run = (token: string, ...words: string[]) =>
+    callTideline(['-a', team.cluster.addresses[0], ...words], token === '' ? {} : { TIDELINE_TOKEN: token });
+  const addUser = async (token: string, name: string, ...rules: string[]): Promise<string> => {
+    const allowed = rules.flatMap((rule) => ['--allow', rule]);
+    return JSON.parse((await run(token, '--json', 'user', 'add', name, '--token', ...allowed)).stdout).token;
+  };
+  const ci = await addUser(await addUser('', 'root', 'admin'), 'ci', 'deploy', 'read *');
+  const before = await run(ci, 'deploy', '--list');
+  team.write(shop({ fee: '3 * cents' }).replace('by: []', 'by: [], retention: { ms: 86_400_000 }'));
+  expect(await run(ci, 'deploy', team.file, '--yes')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('the release changes the settings of topic orders'),
+  });
+  expect(await run(ci, 'deploy', '--list')).toEqual({ ...before, code: 0 });
+});
