@@ -1,19 +1,24 @@
-import type { ClusterAdmin } from '#command-log';
+import type { ClusterAdmin, LogPorts } from '#command-log';
 import { LEVEL_OF, RELEASES_TOPIC } from '#kernel';
 import type { Platform } from '#platform';
 import type { DeclaredTopics } from '#views';
 
 /** The first look comes when the nodes have reported themselves. */
 const FIRST_LOOK_MS = 3_000;
-const LOOK_EVERY_MS = 30_000;
+const LOOK_EVERY_MS = 10_000;
 
-/** Warns when other nodes declare topics that this gateway does not, since its clients can then write anything to them. */
+/**
+ * Warns when other nodes declare topics that this gateway does not, since its clients can then write anything to them. A separate gateway
+ * also tells the cluster its code, so that the status reports one that has missed a release.
+ */
 export class UncheckedTopics {
   private said = '';
+  /** The topics that other nodes declared at the last look, and this process did not. */
+  private unchecked: readonly string[] = [];
   private cancel: (() => void) | null = null;
 
   constructor(
-    private readonly cluster: ClusterAdmin,
+    private readonly ports: { readonly cluster: ClusterAdmin; readonly beats: LogPorts['beats'] },
     private readonly declared: DeclaredTopics,
     private readonly platform: Platform,
     private readonly warn: (line: string) => void,
@@ -33,20 +38,22 @@ export class UncheckedTopics {
   }
 
   private async look(): Promise<void> {
-    const { cluster, declared } = this;
-    if (cluster.describe().level < LEVEL_OF.declaredTopics) return;
-    if (!this.platform.options.deploys && cluster.describe().topics.some(({ name }) => name === RELEASES_TOPIC))
-      return this.say(
-        'the cluster has releases, and this process takes none, so it checks writes by its own files or not at all. Start it with --deploys',
-      );
-    const all = await cluster.controller.checkedTopics();
-    const names = all
-      .filter((name) => !declared.byName.has(name))
-      .toSorted()
-      .join(', ');
+    const { cluster, beats } = this.ports;
+    const { deploys, advertiseHost, httpPort } = this.platform.options;
+    const { level, topics } = cluster.describe();
+    if (level < LEVEL_OF.declaredTopics) return;
+    const missesReleases = !deploys && topics.some(({ name }) => name === RELEASES_TOPIC);
+    const lacked = missesReleases ? this.unchecked.map((name) => ({ kind: 'topic' as const, name, hash: '' })) : [];
+    // A process with `--deploys` has the serving release or takes no writes, and its code may change before the next look.
+    const code = deploys ? [] : [...this.declared.servedCode, ...lacked];
+    const all = await cluster.controller.checkedTopics(
+      beats ? {} : { gateway: { address: `${advertiseHost}:${httpPort}`, code } },
+    );
+    this.unchecked = all.filter((name) => !this.declared.byName.has(name)).toSorted();
+    const names = this.unchecked.join(', ');
+    const remedy = missesReleases ? 'Start it with --deploys' : 'Give it the same --views';
     this.say(
-      names &&
-        `writes through this process are not checked for topics that other nodes declare: ${names}. Give it the same --views`,
+      names && `writes through this process are not checked for topics that other nodes declare: ${names}. ${remedy}`,
     );
   }
 

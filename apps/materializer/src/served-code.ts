@@ -12,9 +12,5 @@ export const servedCodeOf = (hosted: HostedViews, topics: DeclaredTopics | undef
     const print = servedVersion && ownerOfPartials(name) === null ? codePrintOf(servedVersion.declaration) : null;
     return print === null ? [] : [{ kind: 'view', name, hash: `${servedVersion!.version} ${print.whole}` }];
   });
-  const ofTopics = [...(topics?.byName ?? [])].flatMap(([name, declared]): ServedCode[] => {
-    const print = codePrintOf(declared);
-    return print === null ? [] : [{ kind: 'topic', name, hash: print.whole }];
-  });
-  return [...ofViews, ...ofTopics];
+  return [...ofViews, ...(topics?.servedCode ?? [])];
 };

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { asNodeId } from '#kernel';
 import type { ServedCode } from '#wire';
-import { CODE_SETTLES_MS, CodeAges, differingCodeProblems } from './code-differences.js';
+import { CODE_SETTLES_MS, CodeAges, GatewayCodes, differingCodeProblems } from './code-differences.js';
 
 const release = (hash: string): ServedCode[] => [
   { kind: 'view', name: 'totals', hash },
@@ -10,7 +10,7 @@ const release = (hash: string): ServedCode[] => [
 ];
 
 const problemsOf = (...nodes: ServedCode[][]): string[] =>
-  differingCodeProblems(new Map(nodes.map((served, i) => [asNodeId(i + 1), served]))).map(({ detail }) => detail);
+  differingCodeProblems(nodes.map((code, i) => ({ name: asNodeId(i + 1), code }))).map(({ detail }) => detail);
 
 test('the status names the nodes whose code differs, with the views and topics', () => {
   expect(problemsOf(release('new'), release('new'), release('old'))).toEqual([
@@ -20,6 +20,17 @@ test('the status names the nodes whose code differs, with the views and topics',
 
 test('a node that sends no code, as one of 0.6.0, is not compared', () => {
   expect(problemsOf(release('new'), [], release('new'))).toEqual([]);
+});
+
+test('a separate gateway is compared until it has other code, or has been silent for a while', () => {
+  const gateways = new GatewayCodes();
+  const problemsAt = (nowMs: number) =>
+    differingCodeProblems([{ name: asNodeId(1), code: release('new') }, ...gateways.at(nowMs)]);
+  for (const address of ['a:1', 'b:1']) gateways.note({ address, code: release('old') }, 0);
+  expect(problemsAt(20_000)[0].detail).toContain('on node 1 and on gateways a:1, b:1, for');
+  gateways.note({ address: 'a:1', code: release('new') }, 20_000);
+  expect(problemsAt(20_000)[0].detail).toContain('on gateway b:1 and on node 1, gateway a:1, for');
+  expect(problemsAt(30_000)).toEqual([]);
 });
 
 test('changed code counts only once it has served for some seconds', () => {

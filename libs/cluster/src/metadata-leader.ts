@@ -20,6 +20,7 @@ import {
   type BeatAnswer,
   type ClusterSettings,
   type ClusterStatus,
+  type GatewayCode,
   type Newcomer,
   type RecordInput,
   type StopVerdict,
@@ -271,7 +272,8 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     await this.commit(() => bindTopic(group, intake, this.metadata));
   }
 
-  async checkedTopics(): Promise<readonly string[]> {
+  async checkedTopics({ gateway }: { readonly gateway?: GatewayCode }): Promise<readonly string[]> {
+    if (gateway !== undefined) this.leading().reports.gateways.note(gateway, this.parts.clock.monotonicMs());
     return [...new Set([...this.nodesNow.beats.values()].flatMap(({ checkedTopics = [] }) => checkedTopics))];
   }
 

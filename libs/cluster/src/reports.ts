@@ -1,8 +1,8 @@
 import { NO_NODE, NO_OFFSET, viewNameOf, type Clock, type GroupId, type NodeId } from '#kernel';
 import type { Configuration } from '#raft';
 import type { ReplicaNode } from '#replica';
-import type { Beat, LogCopy, ServedCode, ViewCopy } from '#wire';
-import { CodeAges } from './code-differences.js';
+import type { Beat, LogCopy, ViewCopy } from '#wire';
+import { CodeAges, GatewayCodes, type ServingProcess } from './code-differences.js';
 import { DerivedHandovers } from './derived-handover.js';
 import type { Members } from './metadata.js';
 import { DiskTrend } from './room.js';
@@ -47,6 +47,7 @@ interface LastBeat {
  * directories.
  */
 export class Reports {
+  readonly gateways = new GatewayCodes();
   private readonly last = new Map<string, LastBeat>();
   private readonly reportedLeaders = new Map<GroupId, { readonly copy: LeadingCopy; readonly atMs: number }>();
   private readonly beganAtMs: number;
@@ -99,10 +100,16 @@ export class Reports {
     return beats;
   }
 
-  /** The code that each node has served for some seconds. A silent node may have taken a release since its last beat, and is left out. */
-  settledCode({ nodes }: Members): ReadonlyMap<NodeId, readonly ServedCode[]> {
-    const heard = [...nodes.values()].filter(({ directory, state }) => state !== 'gone' && !this.isSilent(directory));
-    return new Map(heard.map(({ id, directory }) => [id, this.last.get(directory)?.code?.settled ?? []]));
+  /**
+   * The code that each node has served for some seconds, and that of the separate gateways. A silent node may have taken a release since
+   * its last beat, and is left out.
+   */
+  settledCode({ nodes }: Members): ServingProcess[] {
+    const ofNodes = [...nodes.values()]
+      .filter(({ directory, state }) => state !== 'gone' && !this.isSilent(directory))
+      .toSorted((a, b) => a.id - b.id)
+      .map(({ id, directory }) => ({ name: id, code: this.last.get(directory)?.code?.settled ?? [] }));
+    return [...ofNodes, ...this.gateways.at(this.clock.monotonicMs())];
   }
 
   /** The time of the node's last beat, or of this leader's start. */

@@ -195,6 +195,9 @@ const derivedViews = optionalField(LEVEL_OF.derivedCopies, 'derivedViews', list(
 const codeReport = message({ kind: choice('view', 'topic'), name: text, hash: text });
 export type ServedCode = Decoded<typeof codeReport>;
 
+const gatewayCode = message({ address: text, code: list(codeReport) });
+export type GatewayCode = Decoded<typeof gatewayCode>;
+
 const servedCode = optionalField(LEVEL_OF.codePrints, 'servedCode', list(codeReport));
 
 const beat = joined(
@@ -407,8 +410,8 @@ export const clusterServiceV1 = {
   ),
   /** Binds a topic to an intake, or unbinds it with null. It needs LEVEL_OF.intakes. */
   bindTopic: requestCall(0x050a, message({ group: groupId, intake: optional(text) }), nothing),
-  /** The `checkedTopics` of all nodes' beats. It needs LEVEL_OF.declaredTopics. */
-  checkedTopics: requestCall(0x0509, nothing, list(text)),
+  /** The `checkedTopics` of all nodes' beats. A gateway that sends no beats tells its own code. It needs LEVEL_OF.declaredTopics. */
+  checkedTopics: requestCall(0x0509, optionalField(LEVEL_OF.codePrints, 'gateway', gatewayCode), list(text)),
   /** The constraints of each process. A gateway that sends no beats tells its own. It needs LEVEL_OF.constraints. */
   declaredConstraints: requestCall(
     0x0514,

@@ -1,0 +1,35 @@
+import { afterAll, expect, test } from '@jest/globals';
+import { untilTrue } from '../../support/until-true.js';
+import { DeployingTeam, served } from './deploying-team.js';
+
+const team = new DeployingTeam();
+afterAll(() => team.stop());
+
+const shop = (fits: string): string => `
+export const orders = topic('orders', { value: schemaOf((order) => ${fits}) });
+export const notes = topic('notes', { value: schemaOf() });`;
+
+test('the status names the gateways that take no releases, unless their files have the serving code', async () => {
+  await team.start({}, { split: true, gateways: 3 });
+  expect(await team.deploy(shop('order.cents > 0'))).toMatch(served());
+  const [same, outdated, bare] = team.cluster.launcher.gateways;
+  const restart = async (gateway: typeof same, ...more: string[]): Promise<void> => {
+    await gateway.stop();
+    Object.assign(gateway, { args: [...gateway.args.filter((arg) => !arg.startsWith('--deploys')), ...more] }).start();
+    await team.cluster.launcher.ready(undefined, [gateway]);
+  };
+  await Promise.all([restart(bare), restart(same, `--views=${team.file}`)]);
+  team.write(shop('true'));
+  await restart(outdated, `--views=${team.file}`);
+
+  let problems = '';
+  await untilTrue('the report', async () => {
+    problems = (await team.problems()).join('\n');
+    return (
+      problems.includes(`on gateway ${outdated.httpAddress} `) && problems.includes(`on gateway ${bare.httpAddress} `)
+    );
+  });
+  expect(problems).toMatch(
+    new RegExp(`^views-differ: .* on nodes 2, 3, gateway ${same.httpAddress}, for topic orders`, 'm'),
+  );
+});
