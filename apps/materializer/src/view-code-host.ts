@@ -81,7 +81,7 @@ export class ViewCodeHost extends CodeHost {
     parts.host.hosted.assigned = serving.versions;
   }
 
-  override awaitRelease(whyBehind: () => string | null): void {
+  override awaitRelease(whyBehind: ViewHost['hosted']['whyBehind']): void {
     super.awaitRelease(whyBehind);
     this.parts.host.hosted.whyBehind = whyBehind;
   }
@@ -212,9 +212,12 @@ export class ViewCodeHost extends CodeHost {
     const next = this.next!;
     if (next.memoryFault !== null) return { faults: [next.memoryFault], waits: [] };
     const before = skipsOf(projected.views, derived.byName.values());
-    const skipping = [...skipsOf(projected.staged, derived.staged.values())].flatMap(([name, skips]) => {
+    const skipping = [...skipsOf(projected.staged, derived.staged.values())].map(([name, skips]) => {
       const count = before.get(name)?.count ?? 0;
-      return skips.count > count && !allowsSkips ? skipsFault(name, skips, count) : [];
+      if (skips.count <= count || allowsSkips) return DONE;
+      // A host that has just joined may still build the serving version, which has then not met all events that it skips.
+      const { waits } = this.progressOfServing((id) => viewNameOf(id) === name);
+      return { faults: waits.length === 0 ? [skipsFault(name, skips, count)] : [], waits };
     });
     if (next.streamFaults === 'untried') void this.tryStreams(next, allowsSkips);
     const { streamFaults } = next;
@@ -225,7 +228,8 @@ export class ViewCodeHost extends CodeHost {
       ...projected.staged.map(progressOfProjection),
       ...Array.from(derived.staged.values(), (versions) => progressOfDerived(versions, this.nowMs)),
       ...this.stagedIndexes(),
-      { faults: [...obstacles, ...skipping], waits: [] },
+      ...skipping,
+      { faults: obstacles, waits: [] },
       typeof streamFaults === 'string'
         ? { faults: [], waits: ['the streams are being tried'] }
         : { faults: streamFaults, waits: [] },
@@ -272,13 +276,20 @@ export class ViewCodeHost extends CodeHost {
     this.begin();
   }
 
-  override servingProgress(): Progress {
-    const { projected, derived, hosted } = this.parts.host;
-    return this.lasting([
-      ...projected.views.filter(({ definitions }) => this.changed.has(definitions[0].id)).map(progressOfProjection),
+  private progressOfServing(isWanted: (id: string) => boolean): Progress {
+    const { projected, derived } = this.parts.host;
+    return joinedProgress([
+      ...projected.views.filter(({ definitions }) => isWanted(definitions[0].id)).map(progressOfProjection),
       ...[...derived.byName.values()]
-        .filter(({ plans }) => this.changed.has(plans[0].id))
+        .filter(({ plans }) => isWanted(plans[0].id))
         .map((versions) => progressOfDerived(versions, this.nowMs)),
+    ]);
+  }
+
+  override servingProgress(): Progress {
+    const { hosted } = this.parts.host;
+    return this.lasting([
+      this.progressOfServing((id) => this.changed.has(id)),
       ...hosted.indexing.map(({ source, content }) => progressOfIndexes(viewNameOf(source.view), [content.fields!])),
     ]);
   }

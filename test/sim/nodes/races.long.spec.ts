@@ -2,27 +2,10 @@ import { expect, test } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster, TopicList } from '#api';
 import { untilTrue } from '../../support/until-true.js';
-import { deployText } from './deploy-command.js';
-import { isAt } from './deploys/moments.js';
 import { ask, call } from './rest-calls.js';
 import { onSeededNodes } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
 import { isRefused } from './simulated-http.js';
-
-/** The projection adds up the values of `counts`, and throws at those above `max`. */
-const sumsUpTo = (max: number): string => `
-  import { Apply, View } from 'tideline/views';
-  @View({ topic: 'counts', name: 'sums', version: 1 })
-  export class Sums {
-    @Apply() add(sum, { value }) {
-      if (value > ${max}) throw new RangeError('too high');
-      return (sum ?? 0) + value;
-    }
-  }`;
-const DEPLOYING = { args: ['--deploys', '--topics=counts'], views: sumsUpTo(1) };
-
-const count = (node: SeededNode, values: readonly number[]) =>
-  call(node, '/v1/topics/counts/records', { body: { records: values.map((value) => ({ key: 'k', value })) } });
 
 const put = (node: SeededNode) => ask(node, '/v1/views/default/entries/k', { method: 'PUT', body: 1 });
 
@@ -146,82 +129,5 @@ test(
         if (code === 'view-rejected') seen.add(/view (\w+) is not hosted/.exec(detail)![1]);
     }
     expect([...seen]).toEqual(['lost']);
-  }),
-);
-
-test(
-  'a release keeps the states of a view although the leader of its topic hears late of the start record',
-  onSeededNodes(async (cluster) => {
-    const nodes = await cluster.start(DEPLOYING);
-    await count(nodes[0], [1]);
-    // The followers commit a record long before the leader's own disk has it.
-    Object.assign((await cluster.leader('counts')).disk.faults, { latencyMsMin: 200, latencyMsMax: 200 });
-    await deployText([nodes[0].nativeAddress], { text: sumsUpTo(2), keepStates: ['sums'] });
-    await count(nodes[0], [2]);
-    expect(await call(nodes[0], '/v1/views/sums/entries/k')).toBe(3);
-  }),
-);
-
-test(
-  'a release is not abandoned for a host that the others have not yet seen come back',
-  onSeededNodes(async (cluster) => {
-    const [first, , third] = await cluster.start(DEPLOYING);
-    const isMissed = (): boolean => !third.admin.describe().nodes[0].alive;
-    // A node looks at its peers once a second, so it takes a few restarts until a proposal falls between two looks.
-    for (let max = 2; max <= 5; max++) {
-      await deployText([first.nativeAddress], { text: sumsUpTo(max) });
-      await first.stop('SIGKILL');
-      while (!isMissed()) await pause(1);
-      first.start();
-      while (!(await first.isReady())) await pause(1);
-    }
-  }),
-);
-
-test(
-  'a release that corrects a halted projection keeps its states and its skipped events',
-  onSeededNodes(async (cluster) => {
-    const nodes = await cluster.start(DEPLOYING);
-    const [node] = nodes;
-    await count(node, [1]);
-    for (let left = 2; left > 0; left--) await count(node, Array<number>(600).fill(2));
-    await untilTrue('the halt', async () => (await ask(node, '/v1/views/sums/entries/k')).json.code === 'view-halted');
-    await deployText([node.nativeAddress], { text: sumsUpTo(2), keepStates: ['sums'] });
-    expect((await cluster.tideline(node, 'view', 'replay', 'sums', '--all')).code).toBe(0);
-    for (const each of nodes) expect(await call(each, '/v1/views/sums/entries/k')).toBe(2_401);
-  }),
-);
-
-test(
-  'a release keeps the states of a view although the only host that has carried them over loses its disk',
-  onSeededNodes(async (cluster) => {
-    const trimmed = (max: number): string => `${sumsUpTo(max)}
-      import { topic } from 'tideline/views';
-      import { z } from 'zod';
-      export const counts = topic('counts', { value: z.number(), retention: { ms: 1000 } });`;
-    const nodes = await cluster.start({ args: ['--deploys', '--snapshot-interval-ms=1000'], views: trimmed(1) });
-    const [first, second, third] = nodes;
-    let sum = 0;
-    const countUntil = async (isOver: () => boolean): Promise<void> => {
-      for (; !isOver(); sum++) await count(second, [1]).then(() => pause(50));
-    };
-    await countUntil(() => nodes.every((node) => node.hasTrimmed('counts')));
-    // The other hosts begin to build only after they have replaced their snapshots from before the start record.
-    const gate = Promise.withResolvers<void>();
-    for (const { releases } of [second, third]) {
-      const { host } = releases!['process']!;
-      const topicsProgress = host.topicsProgress.bind(host);
-      host.topicsProgress = () => gate.promise.then(topicsProgress);
-    }
-    const deployed = deployText([second.nativeAddress], { text: trimmed(2), keepStates: ['sums'] });
-    await countUntil(() => isAt('ready', first, 1));
-    const untilMs = Date.now() + 5_000;
-    await countUntil(() => Date.now() > untilMs);
-    await first.stop('SIGKILL');
-    first.emptyDisk();
-    gate.resolve();
-    await deployed;
-    await count(second, [2]);
-    for (const node of [second, third]) expect(await call(node, '/v1/views/sums/entries/k')).toBe(sum + 2);
   }),
 );

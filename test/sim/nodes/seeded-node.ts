@@ -221,6 +221,11 @@ export class SeededNode {
     process?.io.defer(() => log?.node.handOver(() => undefined));
   }
 
+  /** Whether the present process has opened the first partition of a view. */
+  hasOpened(name: string): boolean {
+    return this.log !== null && Boolean(this.host?.hosted.find(name)?.partitions[0]);
+  }
+
   /** Lets a map view, a projection or a stream apply nothing, for a cause that the node does not know. Returns the function that ends this. */
   holdView(name: string): () => void {
     const { process, host } = this;

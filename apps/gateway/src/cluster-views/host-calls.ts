@@ -24,7 +24,7 @@ export interface LocalViews extends ViewQuery {
   readonly upkeep: ViewUpkeep;
   readonly memoryMax?: { fullness(): FullHost | null; use(): MemoryUse | null };
   /** Whether this process has the partition and is not behind the other hosts. */
-  isReady(view: string, partition: number): boolean;
+  isReady(view: string, partition: number, at?: PointRead['at']): boolean;
   /** Returns an error for a read that would wait for a build here although the partition has other hosts, or else null. */
   readonly refusals?: { of(read: PointRead): TidelineError | null };
   /** Whether the view is built from a topic that other programs write. */

@@ -81,7 +81,7 @@ interface PartitionOfView {
   readonly view: string;
   readonly partition: number;
 }
-type PartitionRequest = PartitionOfView & { readonly timeoutMs: number };
+type PartitionRequest = PartitionOfView & { readonly timeoutMs: number; readonly at?: ReadPoint };
 
 /** Another node, or this process. */
 type Host = ReconnectingPeer | typeof HERE;
@@ -173,7 +173,7 @@ export class RoutingViewQuery implements ViewQuery {
   /** Returns the local views, or null if they are behind and the read has no offset to wait for. */
   private viewsFor({ view, partition, at }: PartitionOfView & { readonly at: ReadPoint }): LocalViews | null {
     const views = this.options.local?.views ?? null;
-    return at.offset === NO_OFFSET && views?.isReady(view, partition) === false ? null : views;
+    return at.offset === NO_OFFSET && views?.isReady(view, partition, at) === false ? null : views;
   }
 
   /** Watches one host. If the host is lost, the stream ends with a `retriable` error and must restart: its positions are that host's. */
@@ -343,7 +343,8 @@ export class RoutingViewQuery implements ViewQuery {
         this.shown.note(request, (response as { readonly position: Position }).position);
         return response;
       };
-      if (!local?.views.isReady(request.view, request.partition)) return this.ask(name, request, request).then(note);
+      if (!local?.views.isReady(request.view, request.partition, request.at))
+        return this.ask(name, request, request).then(note);
       this.followed.noteAnswer(request, HERE);
       return answerHere(local.views, name, request).then(note, (thrown: unknown) => {
         if (!this.mayAskAnother(toTidelineError(thrown), request)) throw thrown;

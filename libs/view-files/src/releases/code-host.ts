@@ -7,6 +7,7 @@ import {
   type DeclaredTopic,
   type DeclaredTopics,
 } from '#views';
+import type { ReadPoint } from '#wire';
 import type { LoadedDeclarations } from '../exported-declarations.js';
 
 /** Declarations whose views have their assigned versions. */
@@ -41,7 +42,7 @@ export class CodeHost {
   constructor(readonly declared: DeclaredTopics) {}
 
   /** Tells the process where it learns whether it may lack the serving release. */
-  awaitRelease(whyBehind: () => string | null): void {
+  awaitRelease(whyBehind: (at?: ReadPoint) => string | null): void {
     this.declared.whyBehind = whyBehind;
   }
 

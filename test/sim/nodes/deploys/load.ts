@@ -30,6 +30,8 @@ export class Load {
   isBusy = false;
   /** The time since which no fault has happened; infinite during a fault. A call that begins after it must not fail. */
   calmSinceMs = 0;
+  /** The node that was cut off, with the place of the last release that it must have. */
+  cutOff: { readonly node: SeededNode; readonly floor: number } | null = null;
   private readonly events: Readonly<Record<Topic, Map<string, KeyEvents>>> = { orders: noEvents(), usage: noEvents() };
   private isOver = false;
   private working: Promise<unknown> | null = null;
@@ -109,8 +111,8 @@ export class Load {
 
   /** All rows of an answer must come from one release that has served, and from none before the last confirmed one. */
   private async read(node: SeededNode, view: ViewName, consistency: Consistency): Promise<Page | null> {
-    const { ledger } = this;
-    const { floor } = ledger;
+    const { ledger, cutOff } = this;
+    const { floor } = consistency === 'stale' && node === cutOff?.node ? cutOff : ledger;
     const keys = this.events[TOPIC_OF[view]];
     const least = new Map(
       Array.from(keys, ([key, { acknowledged }]) => [key, consistency === 'stale' ? 0 : acknowledged]),
@@ -159,6 +161,16 @@ export class Load {
   /** Reads each view on each node. Resolves with the answers by view. */
   readAll(nodes: readonly SeededNode[], consistency: Consistency): Promise<(Page | null)[][]> {
     return Promise.all(VIEWS.map((view) => Promise.all(nodes.map((node) => this.read(node, view, consistency)))));
+  }
+
+  /** Makes stale reads on all nodes. The node that was cut off gets the calls that it must not answer by an earlier release. */
+  askAll(): Promise<unknown> {
+    const node = this.cutOff?.node;
+    return Promise.all([
+      this.readAll(this.cluster.processes, 'stale'),
+      node && this.readAll([node], 'linearizable'),
+      node && this.probe(node),
+    ]);
   }
 
   /** Resolves with the values of each key's records, once the last of them is the one that is due. */

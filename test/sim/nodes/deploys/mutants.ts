@@ -5,7 +5,10 @@ const RELEASES = 'libs/view-files/src/releases';
 /** Defects that the runs of `--deploys` must find. */
 export const DEPLOY_MUTANTS = {
   'returning-node-trusts-its-release': [
-    { file: `${RELEASES}/releases.js`, find: 'get whyBehind() {', replace: 'get whyBehind() { return null;' },
+    { file: `${RELEASES}/releases.js`, find: 'whyBehind(at) {', replace: 'whyBehind(at) { return null;' },
+  ],
+  'cut-off-node-trusts-its-release': [
+    { file: `${RELEASES}/releases.js`, find: 'get isUnheard() {', replace: 'get isUnheard() { return false;' },
   ],
   'staged-schema-checks-writes': [
     {
@@ -26,6 +29,7 @@ export const DEPLOY_MUTANTS = {
 /** The fault under which the seeds look for each mutant. */
 export const FAULT_OF: Record<keyof typeof DEPLOY_MUTANTS, string> = {
   'returning-node-trusts-its-release': 'down until the end',
+  'cut-off-node-trusts-its-release': 'cut off',
   'staged-schema-checks-writes': 'short pause',
   'staged-view-answers': 'short pause',
 };

@@ -82,10 +82,8 @@ class DeployRun {
     cluster.simulation.note(`action: ${action}`);
     load.isBusy = true;
     const acting = team.act(action);
-    // These reads come at once, before a node that was left behind can catch up.
-    const ended = acting.then(
-      () => void load.readAll(cluster.processes, 'stale').catch((error) => cluster.simulation.fail(error)),
-    );
+    // These calls come at once, before a node that was left behind can catch up.
+    const ended = acting.then(() => void load.askAll().catch((error) => cluster.simulation.fail(error)));
     if (fault !== null) await this.strike(fault, ended);
     const attempts = await acting;
     await cluster.ready();
@@ -100,6 +98,7 @@ class DeployRun {
     assert(isProposed || fault !== null, `nothing is proposed: ${attempts.map(({ error }) => error).join('; ')}`);
     load.isBusy = false;
     await this.untilHealthy();
+    load.cutOff = null;
     load.calmSinceMs = Math.min(load.calmSinceMs, Date.now());
     await load.readAll(cluster.processes, 'linearizable');
     for (const node of cluster.processes) {
@@ -128,6 +127,7 @@ class DeployRun {
     this.faults[fault] = (this.faults[fault] ?? 0) + 1;
     this.count(`struck ${when}`);
     this.load!.calmSinceMs = Infinity;
+    if (FAULTS[fault].cutsOff) this.load!.cutOff = { node, floor: this.ledger.floor };
     await FAULTS[fault].strike({ cluster, node, ended });
   }
 
