@@ -84,6 +84,7 @@ export class ViewCodeHost extends CodeHost {
   override awaitRelease(whyBehind: ViewHost['hosted']['whyBehind']): void {
     super.awaitRelease(whyBehind);
     this.parts.host.hosted.whyBehind = whyBehind;
+    this.parts.host.hosted.takesReleases = true;
   }
 
   override begin(): void {

@@ -226,7 +226,7 @@ export class ViewDirectory {
       await log.untilPartitions?.(topic.name, newCountIn(error) || 0, leftMs());
       await pause(time.scheduler, Math.min(retryDelayMs(attempt, PAUSE), leftMs()));
       if (leftMs() === 0) {
-        const message = `view ${view} is changing, and its hosts do not agree on its topic or partitions yet`;
+        const message = `view ${view} is changing, and its hosts do not agree on its topic, partitions or version yet`;
         throw new TidelineError('not-ready', message, { cause: error });
       }
       routedBy = this.knownView(view);

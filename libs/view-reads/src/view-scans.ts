@@ -106,9 +106,16 @@ export class ViewScans {
     const page = shareOfPartition(request.limit, partitions.length);
     const bytesMax = Math.max(1, Math.floor(request.bytesMax / partitions.length));
     const placeOf = isScattered(topic) ? await this.places.in(view, topic, consistency, deadlineMs) : null;
+    const versions = new Set<number>();
+    // A read that spans the switch to a release would mix the rows of two versions. `ViewDirectory.following` repeats it after this error.
+    const ofOneVersion = <Page extends { readonly version?: number | undefined }>(read: Page): Page => {
+      if (read.version === undefined || versions.add(read.version).size === 1) return read;
+      throw new TidelineError('repartitioned', `view ${view} has another version now`, { details: { view } });
+    };
     const pageOf = (asked: Omit<PageRequest, 'timeoutMs'>): ReturnType<ViewQuery['page']> =>
       currentPage(
-        (after) => this.views.page({ ...asked, after, timeoutMs: this.points.remainingMs(deadlineMs) }),
+        (after) =>
+          this.views.page({ ...asked, after, timeoutMs: this.points.remainingMs(deadlineMs) }).then(ofOneVersion),
         asked.after,
         (key) => placeOf === null || placeOf(key) === asked.partition,
       );

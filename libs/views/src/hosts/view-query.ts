@@ -116,7 +116,9 @@ export interface ViewQuery extends Reads, Partial<IntakeCalls> {
   readonly upkeep?: ViewUpkeep;
   readonly backups?: ViewBackups;
   /** Returns a page of one partition. A page with `more` is never empty. */
-  page(request: PageRequest): Promise<Omit<ScanPage, 'passed'> & { readonly position: Position }>;
+  page(
+    request: PageRequest,
+  ): Promise<Omit<ScanPage, 'passed'> & { readonly position: Position; readonly version?: number | undefined }>;
   /** A synchronous `get`, for a view in this process that has applied the offset. If it returns null, the caller uses `get`. */
   getNow?(request: Omit<Request<'get'>, 'timeoutMs'>): Answer<'get'> | null;
   /** A synchronous `readCommands`, under the conditions of `getNow`. If it returns null, the caller uses `readCommands`. */

@@ -19,7 +19,7 @@ import {
 } from '../codec.js';
 import { requestCall } from '../service-call.js';
 import { entry, jsonQuery, position, viewRead } from './entry-v1.js';
-import { page, pageRange } from './view-service-v1.js';
+import { page, pageVersion, pageRange } from './view-service-v1.js';
 
 /** The calls about projections, version 1; part of a materializer's service (view-service-v1.ts). */
 
@@ -272,13 +272,13 @@ export const projectionServiceV1 = {
       message({ ...viewRead, ...queryRange, partitions: varint, ...pageRange }),
       optionalField(LEVEL_OF.adHocQueries, 'isAdHoc', bool),
     ),
-    message({ ...foundEntries, more: bool, position }),
+    joined(message({ ...foundEntries, more: bool, position }), pageVersion),
   ),
   /** Returns the entries of one projection partition in the order of a sorted index. Hosts before 0.3.0 do not have this call. */
   range: requestCall(
     0x032f,
     message({ ...viewRead, ...sortedRange, ...pageRange }),
-    message({ entries: list(placedEntry), more: bool, position }),
+    joined(message({ entries: list(placedEntry), more: bool, position }), pageVersion),
   ),
   /** Returns the entries of one projection partition that have this value in an index, ascending by key. */
   lookup: requestCall(0x0320, message({ ...viewRead, index: text, value: text, ...pageRange }), page),

@@ -48,7 +48,9 @@ export const commandResults = message({ results: list(result), position });
 /** Selects a page of a scan. `after` is an exclusive lower bound, or null. If `values` is false, the entries have empty values. */
 export const pageRange = { after: optional(bytes), limit: varint, bytesMax: varint, values: bool };
 /** Entries ascending by key bytes. `more` is true if further entries may follow. */
-export const page = message({ entries: list(entry), more: bool, position });
+/** The version of the view that has answered. Only hosts with `--deploys` state it, since others may disagree for a whole rolling restart. */
+export const pageVersion = optionalField(LEVEL_OF.releases, 'version', varint);
+export const page = joined(message({ entries: list(entry), more: bool, position }), pageVersion);
 
 /** `found` has the format in entry-v1.ts and is decoded by `readAllFound`. A gateway forwards it without decoding. */
 export const foundTogether = message({ position, found: rest });

@@ -165,3 +165,21 @@ test(
     await deployed;
   }),
 );
+
+test(
+  'a scan that waits for one partition during the switch has only the rows of the new release',
+  onSeededNodes(async (cluster) => {
+    const [node] = await cluster.start({ nodes: 1, args: ['--deploys', '--topics=counts:2'], views: sumsUpTo(1) });
+    const append = (records: object[]) => call(node, '/v1/topics/counts/records', { body: { records } });
+    const scan = async (): Promise<number[]> =>
+      (await call<{ entries: { value: number }[] }>(node, '/v1/views/sums/entries?values=true')).entries.map(
+        ({ value }) => value,
+      );
+    await append([...'abcdef'].flatMap((key) => [1, 2].map((value) => ({ key, value }))));
+    expect(await scan()).toEqual([1, 1, 1, 1, 1, 1]);
+    node.holdView('sums');
+    await append([{ key: 'a', value: 0 }]);
+    const [scanned] = await Promise.all([scan(), deployText([node.nativeAddress], { text: sumsUpTo(2) })]);
+    expect(scanned).toEqual([3, 3, 3, 3, 3, 3]);
+  }),
+);
