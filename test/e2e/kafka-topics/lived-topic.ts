@@ -132,7 +132,9 @@ export class LivedTopic {
   /** Kafka applies configs after its answer, and in order. So a change is in force once a later one is described. */
   private async configure(configs: Configs): Promise<number> {
     const [topic] = this.partitions;
-    const { errorCode } = await topic.configure(configs);
+    const { errorCode, errorMessage } = await topic.configure(configs);
+    // The number alone would not tell which step of the broker has timed out.
+    if (errorCode === KafkaError.requestTimedOut) throw new Error(`the change has timed out: ${errorMessage}`);
     if (errorCode === KafkaError.none) this.configs = { ...this.configs, ...configs };
     const mark = String(this.notes.length);
     await topic.configure({ [MARK]: mark });
