@@ -1,7 +1,8 @@
 // The program behind `npm test` and its siblings: node test/run.mjs quick|long|versions|all|changed [PATH…] [OPTION…]
 // Its own options are --coverage, --watch and --since=COMMIT, and all others are Jest's. It builds what has changed, and then starts Jest.
 import { spawn } from 'node:child_process';
-import { statSync } from 'node:fs';
+import { mkdtempSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { removeFolder, sourcesIn } from '../apps/package/build/folders.mjs';
@@ -56,9 +57,18 @@ const runNode = (args, env) =>
     child.once('error', reject).once('exit', (code) => resolve(code === 0));
   });
 
+/** The long specs start hundreds of processes, which share V8's compiled code through a folder that lasts for one run. */
+const runWithCompileCache = async (args, env) => {
+  const folder = mkdtempSync(join(tmpdir(), 'tideline-compiled-'));
+  const hasPassed = await runNode(args, { ...env, NODE_COMPILE_CACHE: folder });
+  // A process that ends late may still add a file, which must not fail the run.
+  await removeFolder(folder).catch(() => undefined);
+  return hasPassed;
+};
+
 const runJest = async (specs, paths = []) => {
   const [jest, env] = [[...JEST, ...paths, ...jestWords], { TIDELINE_TEST_SPECS: specs }];
-  if (!words.includes('--coverage')) return runNode(jest, env);
+  if (!words.includes('--coverage')) return (specs === 'quick' ? runNode : runWithCompileCache)(jest, env);
   await removeFolder('coverage');
   const hasPassed = await runNode([...COVERAGE, ...jest], env);
   await removeFolder('coverage/tmp');
