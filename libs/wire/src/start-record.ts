@@ -36,7 +36,7 @@ export interface StartRecord {
  * - `named`: the version begins at `firstOffset`.
  * - `here`: it begins directly after this record, which is at `firstOffset` or later. A bookmark does not keep its batch's offset.
  * - `built`: as `named`, and a host has made the version's first states.
- * - `final`: as `built`, and the log is trimmed beyond `firstOffset`. The version must not begin again.
+ * - `final`: as `built`, and the log is trimmed beyond `firstOffset`. The version is no longer staged, and must not begin again.
  */
 const STAGES = ['named', 'here', 'built', 'final'] as const;
 export type StartStage = (typeof STAGES)[number];
