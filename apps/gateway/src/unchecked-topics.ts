@@ -43,6 +43,7 @@ export class UncheckedTopics {
     const { level, topics } = cluster.describe();
     if (level < LEVEL_OF.declaredTopics) return;
     const missesReleases = !deploys && topics.some(({ name }) => name === RELEASES_TOPIC);
+    // The status compares only the topics that a process names. An empty hash differs from every other, so the lack is reported too.
     const lacked = missesReleases ? this.unchecked.map((name) => ({ kind: 'topic' as const, name, hash: '' })) : [];
     // A process with `--deploys` has the serving release or takes no writes, and its code may change before the next look.
     const code = deploys ? [] : [...this.declared.servedCode, ...lacked];
