@@ -19,7 +19,7 @@ const PUBLIC_NAMES = {
       restoredRecord tailBatches topic valueBytes withoutCondition`),
     types: words(`
       AnyOf AppendCompletion AppendOptions AppendPort AppendReceipt AppendTarget AppendedRange ArchiveOptions ArchivedEntryMessage
-      ArgumentInput AsJson BatchAcks BatchMemory BatchOptions Bound Brand By ByteRange ByteReader ByteWriter Call Change ChangeOf
+      ArgumentInput AsJson AtOneMomentOptions BatchAcks BatchMemory BatchOptions Bound Brand By ByteRange ByteReader ByteWriter Call Change ChangeOf
       ClientCredentials Clock ClusterDescription CodeInfo Codec CommandResult Comparable Condition Connection ConnectionHandler Consistency
       ConsumeOptions ConsumedRecord ConsumingTransaction Decision Declared DeclaredTopic DeclaredUnique Decoded DeleteManyOptions
       DeleteOptions DeletedMany DependentRows EntryMessage ErrorCode ErrorOptions EventOf EventSchemas EventTimeOption EventTopic EventTypeOf EventUpgrade

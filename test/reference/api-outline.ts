@@ -28,7 +28,7 @@ export const CLIENT_PAGE: PageOutline = {
       title: 'Handles of topics and views',
       first: names('TypedValues TypedEvents TypedView FoldedStates'),
     },
-    { title: 'Lists', first: names('QueryOptions FindOptions Found op LiveOptions') },
+    { title: 'Lists', first: names('QueryOptions FindOptions Found op LiveOptions AtOneMomentOptions') },
     {
       title: 'Transactions',
       first: names('TransactionScope TransactionOptions Transaction TopicTransaction TransactionResult'),

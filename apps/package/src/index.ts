@@ -57,6 +57,7 @@ export {
   type InvalidEntry,
   type KeyInput,
   type ListedLateEvent,
+  type AtOneMomentOptions,
   type LiveOptions,
   type LogRecord,
   type NodeDescription,

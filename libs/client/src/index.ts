@@ -60,6 +60,7 @@ export type { DeleteManyOptions, DeletedMany, DependentRows } from './delete-man
 export type { FindOptions, Found } from './finds.js';
 export { op } from './marked-operators.js';
 export type { LiveOptions } from './live/live-queries.js';
+export type { AtOneMomentOptions } from './live/one-moment.js';
 export type { Page, PageOptions } from './pages.js';
 export { FoldedStates, type Decision } from './rounds/decide.js';
 export type { RoundOptions, RoundResult } from './rounds/key-rounds.js';

@@ -71,8 +71,10 @@ import { checkFailureOptions } from './handler-failures.js';
 import { readLateEvents, type ListedLateEvent } from './late-events.js';
 import type { ViewReads } from './live/followed-reads.js';
 import { LiveQueries, type LiveOptions } from './live/live-queries.js';
-import { currentRun, refuseInLive } from './live/live-run.js';
+import { currentRun, refuseInLive } from './live/current-run.js';
 import { LiveWarnings } from './live/live-warnings.js';
+import { OneMoment, type AtOneMomentOptions } from './live/one-moment.js';
+import { Pins } from './live/pins.js';
 import { SharedWatches } from './live/shared-watches.js';
 import { checkOperatorsOption, refuseUnmarked } from './marked-operators.js';
 import { GatewayPool } from './routing/gateway-pool.js';
@@ -123,6 +125,7 @@ export class TidelineClient {
   private readonly reader: ViewReader;
   private readonly watches: SharedWatches;
   private readonly liveQueries: LiveQueries;
+  private readonly oneMoment: OneMoment;
   private readonly rounds: KeyRounds;
   private readonly transactions: Transactions;
   private readonly clock: Clock;
@@ -176,8 +179,10 @@ export class TidelineClient {
     });
     this.reader = new ViewReader(this.router, this.writer, { clock, scheduler, timeoutMs });
     const warnings = new LiveWarnings();
-    this.watches = new SharedWatches({ router: this.router, rng, reader: this.reader, warnings });
+    const pins = new Pins(this.router, scheduler);
+    this.watches = new SharedWatches({ router: this.router, rng, reader: this.reader, warnings, pins });
     this.liveQueries = new LiveQueries({ clock, scheduler, rng, warnings });
+    this.oneMoment = new OneMoment(this.watches, this.liveQueries, rng);
     const needLevel = async (level: number, what: string): Promise<void> =>
       this.cluster.level >= level ? undefined : this.untilLevel(level, what);
     const parts = { client: this, router: this.router, writer: this.writer, clock, rng, timeoutMs, needLevel };
@@ -348,6 +353,7 @@ export class TidelineClient {
     const { router, writer, clock, rng, timeoutMs } = this;
     this.checkOperators(options);
     const query = deletionQueryOf(options);
+    this.transactions.warnOfDeleteMany(topic);
     if (this.cluster.level < LEVEL_OF.deleteMany) await this.untilLevel(LEVEL_OF.deleteMany, 'deleteMany');
     const span = sendSpan(topic);
     const deleted = deleteInSteps({ router, writer, clock, rng, timeoutMs }, { topic, query }, span);
@@ -452,8 +458,8 @@ export class TidelineClient {
    *   and a `lookup` or `range` after any change of its view. Other inputs, such as a cache or the time, are not followed.
    * - The reads are linearizable, whatever their options say. A result or an error counts only if all reads of its run held at one moment;
    *   otherwise the function runs again. A read that a run repeats gets the same answer.
-   * - The proof costs one request for each view, which the client's queries share, and none for a single read of one partition. If writers
-   *   keep overtaking a query, the cluster briefly holds their writes. After five seconds without a result, the process gets a warning.
+   * - The proof costs one request for each view, which the client's queries share, and none for a single read of one partition. Once writers
+   *   overtake a run, the next ones read as `atOneMoment` does. After five seconds without a result, the process gets a warning.
    * - Writes, transactions, reads of the log or the archive, streams and another `live` are refused within the function.
    * - Each subscription has its own runs, one at a time and in the subscriber's async context. Changes that come meanwhile share one run.
    * - The live queries of a client share one watch of each view, and the answers to equal reads. After a failover, a split or a new version
@@ -467,6 +473,26 @@ export class TidelineClient {
    */
   live<Result>(read: () => Result, options: LiveOptions = {}): ItemStream<Awaited<Result>> {
     return this.liveQueries.stream(read, options);
+  }
+
+  /**
+   * Runs a function whose reads of topics, projections and derived views all see one moment after this call, with whole transactions.
+   * Resolves with its result, or rejects with its error.
+   *
+   *     const [page, total] = await client.atOneMoment(() => Promise.all([lots.find({ where }), totals.get(id)]))
+   *
+   * - The function has five seconds for its reads. It may run more than once, so it should have no other effects, and the calls that `live`
+   *   refuses are refused here too. Within `live` or another `atOneMoment`, this only calls the function.
+   * - The cluster must know the views beforehand. The client takes those that the function reads first, and those that functions with the same
+   *   text have read in the last minute. A run that reads a further view is repeated, which the option `views` saves.
+   * - On busy topics the call waits for its turn at a short hold of their writes. No write waits for the function.
+   * - If a view comes from another Kafka, the function reads with several clients, or a node is older than 0.7.0, the call proves its result
+   *   as `live` does. It fails if the data keep changing.
+   *
+   * Errors: the function's own · `pin-lost` (the message says why no moment was had) · `bad-option` · as `get`
+   */
+  atOneMoment<Result>(read: () => Result, options: AtOneMomentOptions = {}): Promise<Awaited<Result>> {
+    return this.oneMoment.run(read, options);
   }
 
   /** Returns the typed handle of a declared topic, without I/O: `client.topic(tenants).get('acme')`. */

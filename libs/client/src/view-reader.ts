@@ -15,6 +15,7 @@ import { QUERY_OPTIONS, isKey, refuseIgnored, wrongKey } from './argument-checks
 import type { CommandResult, Consistency, ReadOptions, ScanOptions, ScanPage } from './client-requests.js';
 import { findAll, type FindOptions, type Found } from './finds.js';
 import { JointGets, type JointConsistency, type JointTarget } from './joint-gets.js';
+import type { Pin } from './live/pins.js';
 import type { AppendTarget } from './producer/append-port.js';
 import { toBuffer } from './record-inputs.js';
 import { asCommandResult, commandError, type RecordWriter } from './record-writer.js';
@@ -44,14 +45,19 @@ export class ViewReader {
     private readonly writer: RecordWriter,
     readonly options: { readonly clock: Clock; readonly scheduler: Scheduler; readonly timeoutMs: number },
     private readonly only?: () => Gateway | undefined,
-    private readonly isHeld = false,
+    private readonly pin?: Pick<Pin, 'id' | 'hold'>,
   ) {
     this.jointGets = new JointGets(this);
   }
 
-  /** Returns a reader that asks no other gateway than this one. With `isHeld`, its reads do not wait for an intake, which is paused. */
-  through(only: () => Gateway | undefined, { isHeld = false } = {}): ViewReader {
-    return new ViewReader(this.router, this.writer, this.options, only, isHeld);
+  /** Returns a reader that asks no other gateway than this one. */
+  through(only: () => Gateway | undefined): ViewReader {
+    return new ViewReader(this.router, this.writer, this.options, only);
+  }
+
+  /** Returns a reader that reads at the pin, whatever the options of a read say. */
+  at(pin: Pick<Pin, 'id' | 'hold'>): ViewReader {
+    return new ViewReader(this.router, this.writer, this.options, this.only, pin);
   }
 
   private readonly ask: GatewayRouter['ask'] = (call, request, near, options) =>
@@ -275,7 +281,8 @@ export class ViewReader {
     target: AppendTarget | null,
     timeoutMs: number,
   ): {
-    readonly consistency: Consistency | 'held';
+    readonly consistency: Consistency | 'held' | 'pinned';
+    readonly pin: string;
     readonly minOffset: number;
     readonly maxLagMs: number;
     readonly timeoutMs: number;
@@ -285,7 +292,8 @@ export class ViewReader {
     if (consistency === 'session' && target === null) consistency = 'linearizable';
     const seen = target === null ? NO_OFFSET : this.writer.seen.offsetOf(target);
     return {
-      consistency: this.isHeld ? 'held' : consistency,
+      consistency: this.pin === undefined ? consistency : this.pin.hold === undefined ? 'pinned' : 'held',
+      pin: this.pin?.id ?? '',
       minOffset: Math.max(seen, options.minOffset ?? 0),
       maxLagMs: options.maxLagMs ?? reads.maxLagMs ?? READ_LAG_MS,
       timeoutMs,

@@ -15,6 +15,7 @@ export { keyStartOf, prefixOf } from './memory/index-items.js';
 export { ItemChecksums } from './memory/item-checksums.js';
 export { LargeMap } from './memory/large-map.js';
 export { SORTABLE_NUMBER_CHARS, numberOfSortable, sortableBitsOf, sortableNumber } from './memory/sortable-numbers.js';
+export { isHuge } from './memory/blocked-value.js';
 export { SortedBytes } from './memory/sorted-bytes.js';
 export { SortedLoad } from './memory/sorted-load.js';
 export { latin1Of } from './memory/sorted-page.js';

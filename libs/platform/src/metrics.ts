@@ -123,6 +123,10 @@ export const METRICS = {
     'expired entries not archived because the database rejected their content; the node logs their keys',
     VIEW,
   ),
+  tideline_writes_held_seconds_total: counter(
+    "Time in which a topic's writes waited for reads at one moment, as the coordinator counts it; by is cluster, or client for a client of 0.6.0",
+    ['topic', 'by'],
+  ),
   tideline_scripts_stopped_total: counter(
     'Redis scripts stopped by a limit on time, memory or size; the node logs their digests',
     ['view', 'reason'],

@@ -12,6 +12,7 @@ type Offsets = ReadonlyMap<number, Offset>;
  *     session        sees the writes up to `after`, the offsets the caller has got for its own writes
  *     bounded        at most `maxLagMs` old: reuses a barrier requested within that time
  *     stale          the current state of the view
+ *     pinned         the state of the view at a pin
  *     default        the setting of the topic: see TopicReads
  *
  * At every consistency the view has reached `after`, the highest offset that the caller has written or seen.
@@ -19,6 +20,7 @@ type Offsets = ReadonlyMap<number, Offset>;
 export type Consistency = { readonly after?: Offsets | Offset } & (
   | { readonly kind: 'linearizable' | 'held' | 'session' | 'stale' | 'default' }
   | { readonly kind: 'bounded'; readonly maxLagMs: number }
+  | { readonly kind: 'pinned'; readonly pin: string }
 );
 
 export const LINEARIZABLE: Consistency = { kind: 'linearizable' };

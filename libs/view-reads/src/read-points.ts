@@ -112,6 +112,9 @@ export class ReadPoints {
   }
 
   private knownPoint(topic: ViewTopic, partition: number, consistency: Consistency): ReadPoint | null {
+    // The host knows the offset and the time of the pin.
+    if (consistency.kind === 'pinned')
+      return { offset: NO_OFFSET, time: null, partitions: topic.partitions, pin: consistency.pin };
     const { after = NO_OFFSET } = consistency;
     const kind = consistency.kind === 'default' ? (topic.reads?.consistency ?? 'linearizable') : consistency.kind;
     const seen = typeof after === 'number' ? after : (after.get(partition) ?? NO_OFFSET);

@@ -132,7 +132,7 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
 
 const target = { topic: 'default', partition: 0 };
 const view = { view: 'default', partition: 0 };
-const read = { consistency: 'stale', minOffset: 0, maxLagMs: 0, timeoutMs: 1000 } as const;
+const read = { consistency: 'stale', minOffset: 0, maxLagMs: 0, timeoutMs: 1000, pin: '' } as const;
 const key = Buffer.from('k');
 const batch = encodeBatch([{ key, value: key }], { createTime: 1 });
 const range = { prefix: Buffer.alloc(0), after: null, limit: 1, bytesMax: 1000, values: true, seen: [] };
@@ -211,6 +211,7 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   flushChanges: ['anybody', { streamId: 'a', number: 1 }],
   holdWrites: [READ, { id: 'a', views: ['default'], isHeld: false }],
   holdIntake: [READ, { id: 'a', step: 'release', views: ['default'], busyViews: [] }],
+  pin: [READ, { views: ['default'] }],
 };
 
 const PATTERNS: Readonly<Record<string, readonly [Needed, object]>> = {

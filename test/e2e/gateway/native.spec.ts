@@ -49,7 +49,7 @@ const tailRequest = (request: {
   );
 const append = (batch: Buffer, acks: 'quorum' | 'applied' | 'leader' | 'none' = 'quorum') =>
   ask(v1.append, { ...target, acks, partitions: 0, timeoutMs: DEADLINE_MS, batch });
-const read = { consistency: 'linearizable', minOffset: 0, maxLagMs: 0, timeoutMs: 0 } as const;
+const read = { consistency: 'linearizable', minOffset: 0, maxLagMs: 0, timeoutMs: 0, pin: '' } as const;
 
 describe('a native client', () => {
   test('gets an error when it reads from beyond the end, or writes a content type with control characters', async () => {

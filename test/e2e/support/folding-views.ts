@@ -146,6 +146,11 @@ export class FoldingViews implements ViewQuery {
 
   constructor(private readonly log: CommandLog) {}
 
+  /** These views keep no pins. */
+  async pin(): Promise<void> {}
+
+  async endPins(): Promise<void> {}
+
   /** The cursor is the number of entries before it. */
   async archive({ view, key, from, to, newestFirst, limit, cursor }: ArchiveRequest): Promise<ArchivePage> {
     const matching = this.archived.filter(

@@ -55,7 +55,7 @@ export const NATIVE_HELLO = nativeFrame(FrameType.Hello, 0, 0, encodeHello(hello
 
 export const nativeGet = (id: number, key: string): Buffer => {
   const { get } = gatewayServiceV1;
-  const read = { consistency: 'linearizable', minOffset: 0, maxLagMs: 0, timeoutMs: 0 } as const;
+  const read = { consistency: 'linearizable', minOffset: 0, maxLagMs: 0, timeoutMs: 0, pin: '' } as const;
   const request = { view: 'default', partition: null, key: Buffer.from(key), ...read };
   return nativeFrame(FrameType.Request, get.method, id, get.encodeRequest(request, THIS_PROGRAM.level));
 };

@@ -42,7 +42,10 @@ const CALLS = {
 type Methods = Omit<Answers<typeof CALLS>, 'watch' | 'resumableWatch' | Selection['kind']> & Pick<ViewQuery, 'page'>;
 export type Name = keyof Methods;
 /** Reads of one partition, whose requests carry their own timeout. */
-export type ReadName = Exclude<keyof typeof viewServiceV1 & Name, 'stats' | 'archive'> | 'page' | 'parked';
+export type ReadName =
+  | Exclude<keyof typeof viewServiceV1 & Name, 'stats' | 'archive' | 'pin' | 'endPins'>
+  | 'page'
+  | 'parked';
 export type Request<N extends Name> = Parameters<Methods[N]>[0];
 export type Response<N extends Name> = Awaited<ReturnType<Methods[N]>>;
 

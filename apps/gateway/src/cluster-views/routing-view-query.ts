@@ -77,6 +77,17 @@ const RETRY_PAUSE_MS_MAX = 50;
 /** How often a request to all partitions waits for a connection to the hosts that are still missing. */
 const CONNECTION_WAITS_MAX = 4;
 
+/** The failures of one host after which a query goes to the next. */
+const PASSED_ON: readonly string[] = [
+  'view-halted',
+  'no-index',
+  'pin-lost',
+  'connection-lost',
+  'not-ready',
+  'overloaded',
+  'shutting-down',
+];
+
 interface PartitionOfView {
   readonly view: string;
   readonly partition: number;
@@ -146,6 +157,18 @@ export class RoutingViewQuery implements ViewQuery {
   readonly nextExpiry = this.read('nextExpiry');
   readonly untilTtlChanged = this.read('untilTtlChanged');
   readonly parked = this.read('parked');
+
+  readonly pin = (pin: Request<'pin'>): Promise<void> => this.tellAll('pin', pin);
+  readonly endPins = (request: Request<'endPins'>): Promise<void> => this.tellAll('endPins', request);
+
+  /** Resolves when every host has answered or failed. */
+  private async tellAll<N extends 'pin' | 'endPins'>(name: N, request: Request<N>): Promise<void> {
+    const { local } = this.options;
+    const others = Array.from(this.hosts.allOthers().values(), (peer) =>
+      askHost(peer, name, request, STATS_TIMEOUT_MS),
+    );
+    await Promise.allSettled([...others, local && answerHere(local.views, name, request)]);
+  }
 
   getNow(request: Parameters<NonNullable<ViewQuery['getNow']>>[0]): ReturnType<NonNullable<ViewQuery['getNow']>> {
     const read = this.viewsFor(request)?.getNow?.(this.shown.atLeast(request)) ?? null;
@@ -415,7 +438,7 @@ export class RoutingViewQuery implements ViewQuery {
     if (code === 'unknown-partition') return this.hosts.isChild({ topic, partition });
     if (this.hosts.othersOf({ topic, partition }).length === 0) return false;
     if (code === 'unknown-view') return this.hosts.knows(topic);
-    return ['view-halted', 'no-index', 'connection-lost', 'not-ready', 'overloaded', 'shutting-down'].includes(code);
+    return PASSED_ON.includes(code);
   }
 
   /** Resolves with the next host. After all have failed, it pauses, and starts over until `retriesUntil`. Then it rejects with `not-ready`. */

@@ -1,7 +1,7 @@
 import type { ErasedKey } from '#api';
 import { ConcurrencyLimit, LEVEL_OF, TidelineError, toTidelineError } from '#kernel';
 import { LINEARIZABLE } from '#view-reads';
-import { referencesBelow } from '#views';
+import { referencesBelow, type ViewQuery } from '#views';
 import { SYSTEM_USER, type User } from '../access/user.js';
 import type { Groups } from '../groups/groups.js';
 import type { Intakes } from '../service/intakes.js';
@@ -19,6 +19,7 @@ const ENTRY_WAIT_MS = 2000;
 export type ErasureParts = DeletionStepsParts &
   FormerRowsParts & {
     readonly reads: ReadPath;
+    readonly views: Pick<ViewQuery, 'endPins'>;
     readonly deletions: Deletions;
     readonly intakes: Intakes;
     readonly groups: Pick<Groups, 'store' | 'replays'>;
@@ -39,6 +40,8 @@ export class Erasure {
   private readonly report: ErasureReport;
   /** The topics whose rows are erased with the entry. */
   private readonly below: ReadonlySet<string>;
+  /** The topics in which the erasure may change something. */
+  private readonly touched: Set<string>;
 
   constructor(
     private readonly parts: ErasureParts,
@@ -47,6 +50,7 @@ export class Erasure {
   ) {
     const references = referencesBelow(parts.declared.constrained, entry.topic);
     this.below = new Set(references.filter(({ onDelete }) => onDelete === 'delete').map(({ child }) => child));
+    this.touched = new Set([entry.topic, ...references.map(({ child }) => child)]);
     this.report = new ErasureReport(user, this.below);
   }
 
@@ -74,7 +78,16 @@ export class Erasure {
         outcome: 'unknown',
         cause: thrown,
       });
+    } finally {
+      await this.endPins();
     }
+  }
+
+  /** Pins keep the entries that have changed, so a read at an earlier moment would still get the erased ones. */
+  private async endPins(): Promise<void> {
+    const { topics, level, views } = this.parts;
+    const topicIds = [...this.touched].flatMap((name) => topics.known(name)?.id ?? []);
+    if (level.has(LEVEL_OF.pins)) await views.endPins({ ids: [], topicIds });
   }
 
   private async eraseFormerRows(deletion: SteppedDeletion): Promise<void> {
@@ -113,6 +126,7 @@ export class Erasure {
     kind: 'archived' | 'deadLetters',
     search: () => Promise<FormerKeys>,
   ): Promise<void> {
+    this.touched.add(topic);
     for (;;) {
       const { own, shared, areAll } = await search();
       for (let first = 0; first < own.length; first += STEP_ROWS) {

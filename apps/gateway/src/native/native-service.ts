@@ -48,9 +48,11 @@ const readOf = ({
   consistency,
   minOffset,
   maxLagMs,
+  pin,
   seen = [],
-}: GatewayRead & Partial<Pick<GatewayScanRequest, 'seen'>>): Consistency =>
-  consistencyOf({
+}: GatewayRead & Partial<Pick<GatewayScanRequest, 'seen'>>): Consistency => {
+  if (consistency === 'pinned') return { kind: 'pinned', pin };
+  return consistencyOf({
     consistency,
     minOffset:
       seen.length > 0
@@ -60,6 +62,7 @@ const readOf = ({
           : asOffset(minOffset),
     maxLagMs: consistency === 'bounded' ? maxLagMs : null,
   });
+};
 
 /** Every entry of a range or a query has a place. */
 const withPlaces = <Page extends { readonly entries: readonly PagedEntry[] }>(page: Page) =>
@@ -164,6 +167,7 @@ const serveUser = (
       flushChanges: (request) => services.flushable.flush(user, request),
       holdIntake: (request) => services.holdIntake(user, request),
       holdWrites: (request) => services.transactions.holdWrites(user, request),
+      pin: ({ views }) => services.transactions.pins.make(user, views),
       results: (request) => reads.results(user, request),
       archive: (request) => reads.archive(user, request),
       // An earlier client would take the zeros of withheld counts for true.

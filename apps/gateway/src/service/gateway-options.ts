@@ -52,6 +52,8 @@ export interface GatewayLimits {
   readonly scriptMsMax: number;
   /** The longest timeout that a Kafka producer may give its transactions. */
   readonly transactionTimeoutMsMax: number;
+  /** Whether the live queries of 0.6.0's clients may hold writes. */
+  readonly clientHolds: 'allow' | 'refuse';
   /** A group is stuck when its members commit nothing for this long in a partition where records wait. */
   readonly groupStuckMs: number;
   /** A group that only Kafka's clients have used is deleted when it has had no member and no commit for this long; 0: never. */
@@ -86,6 +88,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   searchMs: 1_000,
   scriptMsMax: 5_000,
   transactionTimeoutMsMax: PRODUCER_LIMITS.timeoutMsMax,
+  clientHolds: 'allow',
   groupStuckMs: 45_000,
   kafkaOffsetsRetentionMs: 7 * 86_400_000,
   keptGroupsMax: 100_000,

@@ -8,13 +8,17 @@ import {
   type TransactionPlace,
 } from '#groups';
 import { LEVEL_OF, TidelineError } from '#kernel';
+import type { ViewQuery } from '#views';
 import type { User } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
+import { assertClientHolds } from '../service/streams/intake-hold.js';
 import type { SystemServices } from '../service/system-services.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
 import { limitRefusalOf } from './limit-refusal.js';
 import { LogPartitions } from './log-partitions.js';
+import { PinHolds } from './pin-holds.js';
+import { Pins } from './pins.js';
 import { topicNamesOf } from './round-plan.js';
 import { Rounds, type RoundsParts } from './rounds.js';
 import { withCheckedQueries, withTerms } from './transaction-request.js';
@@ -26,7 +30,10 @@ const HELD_VIEWS_MAX = 256;
 const HOLD_ID_CHARS_MAX = 64;
 
 export interface TransactionsParts
-  extends Pick<LogPorts, 'cluster' | 'transactions' | 'holds'>, Omit<RoundsParts, 'terms'> {
+  extends
+    Pick<LogPorts, 'log' | 'cluster' | 'transactions' | 'holds'>,
+    Omit<RoundsParts, 'terms' | 'pinHolds' | 'log' | 'views'> {
+  readonly views: ViewQuery;
   readonly topics: TopicDirectory;
   readonly system: SystemServices;
   readonly level: ClusterLevel;
@@ -35,6 +42,10 @@ export interface TransactionsParts
   readonly time: GatewayTime;
   /** The way to the coordinator. Undefined if the log is not a Tideline cluster. */
   readonly calls: GroupCalls | undefined;
+  /** Counts the time in which a topic's writes were held, by the cluster for a pin or by a client of 0.6.0. */
+  readonly heldSeconds?:
+    | { inc(labels: { topic: string; by: 'cluster' | 'client' }, seconds: number): void }
+    | undefined;
 }
 
 /** Transactions across partitions. The gateway that coordinates the groups coordinates them too. Callers check the user's rights. */
@@ -43,7 +54,9 @@ export class Transactions {
   readonly partitions: LogPartitions;
   /** Kafka's transactions. Only the coordinator answers, except for `pendingOffsets`. */
   readonly producers: ProducerCoordinator;
+  readonly pins: Pins;
   private readonly rounds: Rounds;
+  private readonly pinHolds: PinHolds;
   private readonly holds: WriteHolds;
   /** The coordinator's side of the calls that other gateways send it. */
   readonly served = {
@@ -55,6 +68,7 @@ export class Transactions {
       return this.holds.pass(topicNamesOf(checked), () => this.rounds.run(checked, digest));
     },
     holdWrites: async ({ id, topics, isHeld }) => (isHeld ? this.holds.hold(id, topics) : this.holds.release(id)),
+    pin: ({ views, topics }) => this.pinHolds.pin(views, topics),
   } satisfies Partial<GroupCalls>;
 
   constructor(private readonly parts: TransactionsParts) {
@@ -74,9 +88,17 @@ export class Transactions {
       },
     });
     this.terms.register(this.producers);
-    this.rounds = new Rounds({ ...parts, terms: this.terms });
+    const noteHeldBy =
+      (by: 'cluster' | 'client') =>
+      (topics: Iterable<string>, heldMs: number): void => {
+        for (const topic of topics) parts.heldSeconds?.inc({ topic, by }, heldMs / 1000);
+      };
+    const { terms, producers } = this;
+    this.pins = new Pins(parts);
+    this.pinHolds = new PinHolds({ ...parts, terms, producers, noteHeld: noteHeldBy('cluster') });
+    this.rounds = new Rounds({ ...parts, terms, pinHolds: this.pinHolds });
     this.terms.register(this.rounds);
-    this.holds = new WriteHolds(parts);
+    this.holds = new WriteHolds({ ...parts, noteHeld: noteHeldBy('client') });
     if (parts.calls !== undefined) this.terms.start();
   }
 
@@ -91,7 +113,7 @@ export class Transactions {
   }
 
   /**
-   * Asks the coordinator to hold the writes that change these views, or to end that hold. The topics of other systems are left out, because
+   * Serves a client of 0.6.0: asks the coordinator to hold the writes that change these views, or to end that hold. The topics of other systems are left out, because
    * a read of a followed topic waits for the very appends that would be held. PostgreSQL's intake has holds of its own (intake-hold.ts).
    * @throws (rejects) TidelineError `forbidden` · `bad-request` · `unsupported-version` · `overloaded`
    */
@@ -106,6 +128,7 @@ export class Transactions {
         `a hold has at most ${HELD_VIEWS_MAX} views, and an id of ${HOLD_ID_CHARS_MAX} characters`,
       );
     user.enter();
+    assertClientHolds(this.parts.limits);
     for (const view of views) user.allowSome('read', view);
     this.assertOffered();
     level.assert(LEVEL_OF.liveMoments, 'holds for live queries');
@@ -136,6 +159,7 @@ export class Transactions {
   close(): void {
     this.terms.close();
     this.holds.close();
+    this.pinHolds.close();
   }
 
   private async coordinator(): Promise<GroupCalls> {

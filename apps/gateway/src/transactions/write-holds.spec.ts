@@ -8,6 +8,7 @@ const setUp = () => {
   const held = new Set<string>();
   const nameOf = ({ topic, partition }: Target): string => `${topic}/${partition}`;
   const holds = new WriteHolds({
+    noteHeld: () => undefined,
     time: { clock: time, scheduler: time },
     topics: { known: (name) => ({ name, partitions: 2 }) as LogTopic },
     holds: {

@@ -16,6 +16,7 @@ const WAITING_MAX = 10_000;
 export interface WriteHoldsParts extends Pick<LogPorts, 'holds'> {
   readonly topics: Pick<TopicDirectory, 'known'>;
   readonly time: GatewayTime;
+  readonly noteHeld: (topics: Iterable<string>, heldMs: number) => void;
 }
 
 interface Reader {
@@ -33,8 +34,8 @@ interface Hold {
 }
 
 /**
- * Gives live queries a moment without writes, when writers keep overtaking their reads of several partitions. Partitions share no order,
- * so nothing else lets such a query find a moment. The query still proves its result by itself, so a hold that fails costs only time.
+ * Gives the live queries of 0.6.0's clients a moment without writes, when writers keep overtaking their reads. Such a hold lasts until the
+ * client releases it, so later clients use pins instead (pin-holds.ts). The query still proves its result by itself, so a hold that fails costs only time.
  *
  *     rest ──► new transactions wait, and those under way end ──► the leaders delay appends ──► the queries read ──► rest
  *
@@ -102,6 +103,7 @@ export class WriteHolds {
       cancelEnd();
       grantAll();
       resolve();
+      this.parts.noteHeld(hold.topics, clock.monotonicMs() - beganMs);
       this.cancelRest = scheduler.after(restMsAfter(clock.monotonicMs() - beganMs), () => {
         this.isBusy = false;
         this.beginIfDue();

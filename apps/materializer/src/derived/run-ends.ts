@@ -1,6 +1,9 @@
 import type { Boundary, FeedChunk, RunTies } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 
+/** A reader with more waiting runs than this is too far behind to reach a pin in time. */
+const RANK_OF_PIN = 64;
+
 /** Describes the ends of one reader's runs of a partition. Each end has only the needs that the earlier ones lack. */
 export class RunEnds {
   /** Null for a stream, whose states follow its own time and not the offset, and for another Kafka's topic, whose offsets can go back. */
@@ -16,13 +19,17 @@ export class RunEnds {
     return { view: source.view, ...position, commitOffset: backlog.commitOffset, ties: this.nextTies?.() };
   }
 
-  /** Calls `cut` whenever the partition stands at a boundary (log-ties.ts in libs/wire). Returns a function that ends this. */
+  /** Calls `cut` whenever the partition stands at a boundary (log-ties.ts in libs/wire) or at a pin. Returns a function that ends this. */
   onBoundary(isTwin: boolean, cut: (rank: number) => void): () => void {
     const { listeners } = this.hosted.backlog.ties;
     const listener = ({ rank, isForTwins }: Boundary): void => {
       if (isTwin || !isForTwins) cut(rank);
     };
     if (this.nextTies !== null) listeners.add(listener);
-    return () => listeners.delete(listener);
+    const pins = this.hosted.atPin.subscribe(() => cut(RANK_OF_PIN));
+    return () => {
+      listeners.delete(listener);
+      pins.unsubscribe();
+    };
   }
 }

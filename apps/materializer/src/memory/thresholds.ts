@@ -15,7 +15,7 @@ export interface MemoryLimits {
 const THRESHOLDS = {
   /** All accounts: the status warns, and the node gets no new replicas. The metadata's leader decides that, by the node's beats. */
   warning: [MEMORY_USED_MAX, 'memory'],
-  /** All accounts: a cache file that is being written is given up, and if that is not enough, the largest derived view halts. */
+  /** All accounts: pins end, a cache file that is being written is given up, and if that is not enough, the largest derived view halts. */
   derivedViews: [1, 'memory'],
   /** All accounts: views of external topics stop applying. */
   externalTopics: [1, 'memory'],
@@ -29,6 +29,9 @@ const THRESHOLDS = {
   conversions: [1, 'memory-max'],
   /** The rows that derived views hold back until a transaction is whole: such a view is built anew. `feeds` limits them too. */
   heldRows: [1 / 8, 'memory'],
+  /** The former entries that pins keep: the oldest pins end. */
+  pins: [1 / 16, 'memory'],
+  pinsHeap: [1 / 8, 'heap'],
   /** The rows that derived views have parsed for each other: the oldest are dropped. */
   sharedRows: [1 / 64, 'memory'],
   sharedHeap: [1 / 32, 'heap'],

@@ -1,6 +1,13 @@
 import { TidelineError, type Clock, type Offset } from '#kernel';
-import { versionRejection, type Dataflow, type ProjectionDescription, type ViewStats } from '#views';
-import type { StreamWait, NodeProblem, ParkedEvent, PartitionPlace, ReadPoint, StreamClockFigures } from '#wire';
+import {
+  versionRejection,
+  type Dataflow,
+  type IndexedTable,
+  type PinnedTable,
+  type ProjectionDescription,
+  type ViewStats,
+} from '#views';
+import type { StreamWait, NodeProblem, ParkedEvent, PartitionPlace, Pin, ReadPoint, StreamClockFigures } from '#wire';
 import type { HostedPartition } from './hosted-partition.js';
 
 /** A view of any kind, in whichever version answers under its name. */
@@ -16,6 +23,17 @@ export interface ServedView {
   gauges(clock: Clock): PartitionStats[];
   /** A map view has no code, and no report. `places` restricts the figures to these partitions. */
   report?(places?: readonly PartitionPlace[]): ViewStatus;
+  /** A derived view calls back with its partitions when it has published exactly the pin's cut. Returns null if it cannot stop there. */
+  stopAt?(pin: Pin, reached: (tables: ReadonlyMap<number, IndexedTable>) => void): PinStop | null;
+}
+
+/** A derived view's way to a pin. */
+export interface PinStop {
+  /** Resolves when the view has reached the pin, or never will. */
+  readonly ended: Promise<void>;
+  /** Tells the view that the cut divides no transaction, although it may lack the markers that would show this. */
+  prove(): void;
+  giveUp(): void;
 }
 
 export interface ServedVersion {
@@ -41,7 +59,10 @@ export interface ReadRequest {
 export type ReadablePartition = Pick<HostedPartition, 'view' | 'content' | 'position' | 'watches'> &
   Partial<
     Pick<HostedPartition, 'projection' | 'source' | 'isArchiveComplete' | 'recentChanges' | 'keepScanNote'> &
-      Pick<Dataflow, 'deadRows'>
+      Pick<Dataflow, 'deadRows'> & {
+        /** In a read at a pin, this takes the place of `content`. */
+        readonly pinned: PinnedTable;
+      }
   >;
 
 export interface ViewStatus {

@@ -13,10 +13,10 @@ export const timeAt = (view: MapView, { time, isTimeUnlogged }: ReadPoint): LogT
 };
 
 export const entryAt = (
-  { view, content, position }: ReadablePartition,
+  { view, content, pinned, position }: ReadablePartition,
   { key, at }: { readonly key: Buffer; readonly at: ReadPoint },
 ): { entry: Entry | null; position: Position } => ({
-  entry: content.get(key, timeAt(view, at)),
+  entry: (pinned ?? content).get(key, timeAt(view, at)),
   position,
 });
 
@@ -33,12 +33,12 @@ const noDataTypes = (view: string): TidelineError =>
   new TidelineError('bad-request', `view ${view} is computed, and has no entries of data types`);
 
 export const answersAt = (
-  { view, content, position }: ReadablePartition,
+  { view, content, pinned, position }: ReadablePartition,
   { view: name, commands, at }: ReadCommandsRequest,
 ): { results: readonly ApplyResult[]; position: Position } => {
   if (content.isComputed && commands.some(({ key, args }) => [key, ...args].some((each) => content.hides(each))))
     throw new TidelineError('bad-request', `the key is one of view ${name}'s own`);
-  return { results: content.readCommands(commands, timeAt(view, at)), position };
+  return { results: (pinned ?? content).readCommands(commands, timeAt(view, at)), position };
 };
 
 export const copiesAt = (
@@ -54,12 +54,12 @@ const FOUND_BYTES = 192;
 const FOUND_BYTES_AT_FIRST_MAX = 64 * 1024;
 
 export const foundAt = (
-  { view, content, position }: ReadablePartition,
+  { view, content, pinned, position }: ReadablePartition,
   { keys, bytesMax, at }: { readonly keys: readonly Buffer[]; readonly bytesMax: number; readonly at: ReadPoint },
 ): { found: Buffer; position: Position } => {
   const time = timeAt(view, at);
   const writer = new ByteWriter(Math.min(keys.length * FOUND_BYTES, FOUND_BYTES_AT_FIRST_MAX));
-  content.writeFound(keys, time, bytesMax, writer);
+  (pinned ?? content).writeFound(keys, time, bytesMax, writer);
   return { found: writer.finish(), position };
 };
 

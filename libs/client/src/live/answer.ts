@@ -4,8 +4,8 @@ import { endsLiveQuery } from '#views';
 import { ViewEntry } from '../values.js';
 import type { ViewReader } from '../view-reader.js';
 import type { FollowedRead } from './followed-reads.js';
-import type { IntakeHold } from './intake-hold.js';
 import { tick, type AnswerTimes } from './moments.js';
+import type { Pin } from './pins.js';
 import { FoundRange, type Read, type Scope } from './read-index.js';
 import { ownCopyOf } from './result-copy.js';
 
@@ -13,7 +13,8 @@ type Outcome = { readonly value: unknown } | { readonly error: TidelineError };
 
 /** Whether a live query waits for this failure to pass. A halted view goes on when it has been mended. */
 export const isPassing = (error: unknown): boolean =>
-  isTidelineError(error) && (error.code === 'view-halted' || (error.retriable && !endsLiveQuery(error)));
+  isTidelineError(error) &&
+  (error.code === 'view-halted' || error.code === 'pin-lost' || (error.retriable && !endsLiveQuery(error)));
 
 /**
  * The answer to one read. All live queries of a client that make this read share it until a change concerns it. They all have the client's
@@ -28,8 +29,6 @@ export class Answer implements Read, AnswerTimes {
   hasKnownPast = false;
   /** Whether the answer may differ by now. No further proof then extends `held`. */
   isOutdated = false;
-  /** Whether its hold is known to have lasted until it was answered. */
-  isConfirmed = false;
   /** The runs that use the answer. */
   readonly users = new Set<{ changed(): void }>();
   /** Resolves when the read has been answered or has failed. */
@@ -40,14 +39,14 @@ export class Answer implements Read, AnswerTimes {
     readonly read: FollowedRead,
     readonly scope: Scope,
     private readonly reader: ViewReader,
-    /** The hold within which the read is made. Such an answer may lack the database's latest commits. */
-    readonly hold: IntakeHold | null = null,
+    /** The pin at which the read is made. Such an answer lacks the changes since. */
+    readonly pin: Pin | null = null,
   ) {
     let partitions = 0;
     this.settled = this.ask((count) => (partitions += count)).then((outcome) => {
       this.outcome = outcome;
       this.answeredAt = tick();
-      this.isAtomic = hold === null && (partitions <= 1 || 'error' in outcome);
+      this.isAtomic = partitions <= 1 || 'error' in outcome;
       if (this.passingFailure !== null) this.isOutdated = true;
       // A refused query has no page, and any of its matches may change the refusal.
       const page = 'value' in outcome ? read.pageOf?.(outcome.value) : undefined;

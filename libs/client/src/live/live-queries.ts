@@ -3,8 +3,8 @@ import { ItemStream, type ItemBatch } from '#net';
 import { Observable, type Subscriber } from 'rxjs';
 import { inSubscriberContext } from '../caller-context.js';
 import { untilAborted } from '../resuming-stream.js';
+import { refuseInLive } from './current-run.js';
 import { LiveQuery, type Cause, type LiveParts } from './live-query.js';
-import { refuseInLive } from './live-run.js';
 import { RunLane } from './run-lane.js';
 
 export interface LiveOptions {
@@ -12,7 +12,7 @@ export interface LiveOptions {
   readonly pauseMs?: number;
   /**
    * Whether each result must have been true at one moment. Default true. With false, a result may mix moments until the next run corrects
-   * it, and the query never makes writers wait. That suits a dashboard of busy counters, but no function that checks rights.
+   * it. The query then needs no pins, and busy data give more results. That suits a dashboard of busy counters, but no function that checks rights.
    */
   readonly atOneMoment?: boolean;
   /** Ends the stream at once, without an error. */

@@ -4,24 +4,22 @@ import type { ItemBatch } from '#net';
 import type { Subscriber } from 'rxjs';
 import { callerContext } from '../caller-context.js';
 import { runSpan } from '../tracing.js';
-import type { IntakeHold } from './intake-hold.js';
 import { LiveRun, type RunOwner } from './live-run.js';
 import type { LiveWarnings } from './live-warnings.js';
 import { tick } from './moments.js';
+import { Overtaking } from './overtaking.js';
 import { comparableCopyOf } from './result-copy.js';
 import type { RunLane, Runnable } from './run-lane.js';
-import type { SharedWatch, SharedWatches } from './shared-watches.js';
+import type { SharedWatch } from './shared-watches.js';
 
 /** The longest pause before an overtaken run is repeated. */
 const REPEAT_PAUSE_MS = 10;
 const RETRY_MS = { minMs: 50, maxMs: 2_000 };
-/** A query that writers keep overtaking asks for a hold on their writes once its result has been behind for this long. */
-const HOLD_AFTER_MS = 200;
-/** A slower function would outlast a hold, and make the writers wait in vain. */
-const HELD_RUN_MS_MAX = 300;
-/** After this many seconds of overtaken runs the application is warned, and the query tries more rarely, since holds have not helped. */
+/** After this many seconds of overtaken runs the application is warned, and the query tries more rarely. */
 const OVERTAKEN_SECONDS_MAX = 5;
 const OVERTAKEN_PAUSE_MS = 2_000;
+/** The application is warned of a function that has not returned after this many seconds, unless it waits for a read. */
+const RUN_SECONDS_MAX = 10;
 
 /** The reason for a run. Each has its own lane, so that a change waits neither for many new subscribers nor for the runs after a restart. */
 export type Cause = 'subscribed' | 'changed' | 'restarted';
@@ -33,53 +31,49 @@ export interface LiveParts {
   readonly warnings: LiveWarnings;
 }
 
-/** A query keeps this record while writers overtake its runs, and chooses its next step by it. */
-interface Overtaking {
-  sinceMs: number;
-  /** The watches that have reported the changes. */
-  readonly watches: Set<SharedWatch>;
-  /** Whether fetching ahead is not enough. */
-  needsHold: boolean;
-  /** Whether the function's own reads have been overtaken, and it is quick enough to run within a hold. */
-  runsInHold: boolean;
-}
+/**
+ * `cause` is the reason for the next call of the function. From `running` on, it is null until something changes again.
+ *
+ *     idle ──► pausing ──► preparing ──► queued ──► running ──► ending ──► idle
+ *                 ▲            │ overtaken                        │ overtaken, or a further cause
+ *                 └────────────┴──────────────────────────────────┘
+ */
+type State =
+  | { readonly name: 'idle'; readonly pauseEndMs: number }
+  | { readonly name: 'pausing'; cause: Cause; readonly cancel: () => void }
+  /** The run gets its pin, and fetches the reads of the last run. A `plain` run skips this. */
+  | { readonly name: 'preparing'; cause: Cause; readonly run: LiveRun }
+  | { readonly name: 'queued'; readonly cause: Cause; readonly run: LiveRun }
+  | { readonly name: 'running'; cause: Cause | null; readonly run: LiveRun }
+  /** The function has returned. The query proves the moment, and waits for the subscriber to take the result. */
+  | { readonly name: 'ending'; cause: Cause | null }
+  | { readonly name: 'closed' };
+
+/** How the next run gets answers of one moment. */
+type Plan =
+  /** The function just reads. `failures` counts the runs in a row whose reads have failed. */
+  | { readonly kind: 'plain'; readonly failures: number }
+  /** The reads of the last run are fetched together and proven, and only then does the function run, which may thus be slow. */
+  | { readonly kind: 'ahead' }
+  /** The same happens at a pin, where the function can also make other reads than before. */
+  | { readonly kind: 'pinned'; readonly overtaking: Overtaking };
+
+const PLAIN: Plan = { kind: 'plain', failures: 0 };
 
 /**
- * One subscription. A cause that comes while it is busy is kept for the next run.
- *
- *     idle ──a cause──► pausing ──► in a lane ──► busy: running, proving the moment, waiting for the subscriber to take the result ──► idle
- *                          └─► busy: fetching ahead ─┘
- *
- * The outcome of a run counts only if all its answers held at one moment. While writers keep overtaking the runs, the query takes further
- * steps, one after another:
- *
- *     1. It fetches the reads of the last run together, proves their moment, and only then runs the function, which may thus be slow.
- *     2. It does that while the cluster holds the writes to the views that have changed, or pauses PostgreSQL's intake for them.
- *     3. It keeps the hold while the function runs, because the function makes other reads each time, and those change too.
+ * One subscription. The outcome of a run counts only if all its answers held at one moment. On quiet data the change streams prove that
+ * (moments.ts), which holds nobody up and lets a run use the answers of the last one. Once writers overtake a run, the next ones read at pins.
  */
 export class LiveQuery<Result> implements RunOwner, Runnable {
   readonly watches = new Set<SharedWatch>();
   readonly subscribedAt = tick();
-  readonly intakeHolds = new Map<SharedWatches, IntakeHold>();
   private readonly context = callerContext();
-  private state: 'idle' | 'pausing' | 'queued' | 'busy' = 'idle';
-  private cause: Cause | null = null;
-  /** The last run whose function has returned. Its answers are kept until the next has, which can use those that still hold. */
+  private state: State = { name: 'idle', pauseEndMs: -Infinity };
+  private plan = PLAIN;
+  /** The last run that has ended. Its answers are kept until the next has, which can use those that still hold. */
   private lastRun: LiveRun | null = null;
-  private nextRun: LiveRun | null = null;
-  private shown: unknown = Symbol();
-  private hasResult = false;
-  /** The moment of the last result, as a tick. No later result is of an earlier moment. */
-  private moment = this.subscribedAt;
-  /** The start of the first run that the subscriber's result may be behind; Infinity while that result is current. */
-  private behindSinceMs = Infinity;
-  /** Whether the data have changed during the last run, or writers have overtaken the one before it. */
-  private fetchesAhead = false;
-  private overtaking: Overtaking | null = null;
-  private releaseHolds: (() => void)[] = [];
-  private pauseEndMs = -Infinity;
-  private spoiledRuns = 0;
-  private cancelPause = (): void => undefined;
+  /** The last result, with its moment as a tick. No later result is of an earlier moment. */
+  private shown: { readonly copy: unknown; readonly moment: number } | null = null;
 
   constructor(
     private readonly queries: { readonly parts: LiveParts; readonly lanes: Readonly<Record<Cause, RunLane>> },
@@ -95,9 +89,10 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
   }
 
   restart(watch: SharedWatch): void {
+    const { state, plan } = this;
     // The writers are not to blame for the time of an outage.
-    if (this.overtaking !== null) this.overtaking.sinceMs = this.queries.parts.clock.monotonicMs();
-    if ((this.nextRun ?? this.lastRun)?.reads(watch)) this.want('restarted');
+    if (plan.kind === 'pinned') plan.overtaking.sinceMs = Infinity;
+    if (('run' in state ? state.run : this.lastRun)?.reads(watch)) this.want('restarted');
   }
 
   end(error: TidelineError | null): void {
@@ -106,64 +101,155 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
   }
 
   close(): void {
-    this.cancelPause();
-    this.leaveLane();
-    this.endHolds();
+    const { state } = this;
+    this.state = { name: 'closed' };
+    if (state.name === 'pausing') state.cancel();
+    if (state.name === 'queued') this.queries.lanes[state.cause].waiting.delete(this);
+    if ('run' in state) state.run.drop();
     this.lastRun?.drop();
-    this.nextRun?.drop();
     this.leaveUnreadWatches();
   }
 
   run(): Promise<void> {
-    return this.context.runInAsyncScope(() => this.evaluate());
+    const { state } = this;
+    if (state.name !== 'queued') return Promise.resolve();
+    this.state = { name: 'running', cause: null, run: state.run };
+    return this.context.runInAsyncScope(() => this.evaluate(state.run));
   }
 
-  private async evaluate(): Promise<void> {
+  private get isClosed(): boolean {
+    return this.state.name === 'closed';
+  }
+
+  private get cause(): Cause | null {
+    return 'cause' in this.state ? this.state.cause : null;
+  }
+
+  private get notBefore(): number {
+    return this.shown?.moment ?? this.subscribedAt;
+  }
+
+  private want(cause: Cause): void {
+    const { state } = this;
+    if (state.name === 'closed' || this.cause === cause || this.cause === 'changed') return;
+    if (state.name === 'idle') return this.pauseUntil(state.pauseEndMs, cause);
+    if (state.name !== 'queued') return void (state.cause = cause);
+    this.queries.lanes[state.cause].waiting.delete(this);
+    this.enterLane(state.run, cause);
+  }
+
+  /** Ends a run. The next one begins after the pause, if it has a cause. */
+  private rest(pauseMs: number, cause: Cause | null): void {
+    if (this.isClosed) return;
+    const pauseEndMs = this.queries.parts.clock.monotonicMs() + pauseMs;
+    const next = this.cause ?? cause;
+    if (next === null) this.state = { name: 'idle', pauseEndMs };
+    else this.pauseUntil(pauseEndMs, next);
+  }
+
+  private pauseUntil(endMs: number, cause: Cause): void {
+    const { clock, scheduler } = this.queries.parts;
+    const leftMs = endMs - clock.monotonicMs();
+    if (leftMs <= 0) return this.begin(cause);
+    this.state = { name: 'pausing', cause, cancel: scheduler.after(leftMs, () => this.begin(this.cause!)) };
+  }
+
+  private begin(cause: Cause): void {
+    const run = new LiveRun(this);
+    if (this.plan.kind === 'plain') return this.enterLane(run, cause);
+    this.state = { name: 'preparing', cause, run };
+    void this.prepare(run);
+  }
+
+  private enterLane(run: LiveRun, cause: Cause): void {
+    this.state = { name: 'queued', cause, run };
+    this.queries.lanes[cause].add(this);
+  }
+
+  /** Takes no place in a lane, so that all viewers of a busy page share one pin and its answers. */
+  private async prepare(run: LiveRun): Promise<void> {
+    const overtaking = this.plan.kind === 'pinned' ? this.plan.overtaking : null;
+    if (overtaking !== null) run.pin = await overtaking.pin(this.notBefore);
+    await run.fetchAhead(this.lastRun!);
+    // A read that has failed may be one that the function no longer makes.
+    const mayRun = run.passingFailure !== null || (await run.moment(this.notBefore)) !== null;
+    if (!mayRun || overtaking?.keepsHold !== true || this.isClosed) run.pin?.hold?.release();
+    if (this.isClosed) return;
+    if (mayRun) return this.enterLane(run, this.cause!);
+    this.retire(run);
+    this.tryAgain(run);
+  }
+
+  private async evaluate(run: LiveRun): Promise<void> {
     const { clock, rng, warnings } = this.queries.parts;
     const beganMs = clock.monotonicMs();
-    this.state = 'busy';
-    this.cause = null;
-    this.behindSinceMs = Math.min(this.behindSinceMs, beganMs);
-    const isFetchedAhead = this.nextRun !== null;
-    const run = (this.nextRun ??= new LiveRun(this));
     if (this.lastRun?.stage === 'followed') this.lastRun.stage = 'returned';
-    const span = runSpan(!this.hasResult);
-    const [outcome] = await Promise.allSettled([run.call(span === null ? this.read : () => span.within(this.read))]);
+    const span = runSpan(this.shown === null);
+    const outcome = await this.call(run, span === null ? this.read : () => span.within(this.read));
     const runMs = clock.monotonicMs() - beganMs;
-    this.lastRun?.drop();
-    [this.lastRun, this.nextRun] = [run, null];
-    this.leaveUnreadWatches();
+    this.retire(run);
     const failure = run.passingFailure;
-    const moment = failure === null && this.options.atOneMoment ? await run.moment(this.moment) : this.moment;
-    this.endHolds();
+    const moment = failure === null && this.options.atOneMoment ? await run.moment(this.notBefore) : this.notBefore;
+    run.pin?.hold?.release();
     const thrown = moment !== null && outcome.status === 'rejected' ? { error: outcome.reason as unknown } : null;
     span?.end(failure !== null || moment === null, failure ?? thrown);
-    if (this.subscriber.closed) return;
+    if (this.isClosed) return;
+    if (moment === null || failure?.error.code === 'pin-lost') return this.tryAgain(run, runMs);
     if (failure !== null) {
       if (failure.error.code === 'view-halted') warnings.halted(failure.view, failure.error);
-      [this.fetchesAhead, this.overtaking] = [false, null];
-      return this.rest(retryDelayMs(this.spoiledRuns++, { ...RETRY_MS, rng }), 'restarted');
-    }
-    if (moment === null) {
-      const overtaking = this.beOvertaken();
-      overtaking.runsInHold = isFetchedAhead && runMs < HELD_RUN_MS_MAX;
-      if (isFetchedAhead) for (const { watch } of run.unforeseen) overtaking.watches.add(watch);
-      return this.tryAgain(run, overtaking);
+      const failures = this.plan.kind === 'plain' ? this.plan.failures : 0;
+      this.plan = { kind: 'plain', failures: failures + 1 };
+      return this.rest(retryDelayMs(failures, { ...RETRY_MS, rng }), 'restarted');
     }
     if (outcome.status === 'rejected') return this.subscriber.error(outcome.reason);
-    const isOutdated = run.outdated.length > 0;
     run.stage = 'followed';
-    this.fetchesAhead = this.overtaking !== null || (isOutdated && run.taken.size > 1 && this.options.atOneMoment);
-    // Holding the intake takes many round trips, so a page that has needed it does not climb the same steps again for its next result.
-    const hasHeldIntake = [...run.taken].some(({ answer }) => answer.hold !== null);
-    this.overtaking = hasHeldIntake ? { ...this.overtaking!, sinceMs: Infinity } : null;
-    [this.moment, this.spoiledRuns] = [moment, 0];
-    this.behindSinceMs = isOutdated ? beganMs : Infinity;
-    if (isOutdated) this.cause = 'changed';
-    this.deliver(run, outcome.value);
+    this.plan = this.planAfter(run, runMs);
+    if (run.outdated.length > 0) this.want('changed');
+    this.deliver(run, outcome.value, moment);
   }
 
-  private deliver(run: LiveRun, result: Awaited<Result>): void {
+  private async call(run: LiveRun, read: () => Result): Promise<PromiseSettledResult<Awaited<Result>>> {
+    const { scheduler, warnings } = this.queries.parts;
+    const look = (): void => {
+      if (run.awaitsRead) cancel = scheduler.after(RUN_SECONDS_MAX * 1000, look);
+      else if (!this.isClosed) warnings.unreturned(this.read, RUN_SECONDS_MAX);
+    };
+    let cancel = scheduler.after(RUN_SECONDS_MAX * 1000, look);
+    run.whenDropped = () => cancel();
+    const [outcome] = await Promise.allSettled([run.call(read)]);
+    cancel();
+    return outcome;
+  }
+
+  /** Makes the run the last one. */
+  private retire(run: LiveRun): void {
+    if (!this.isClosed) this.state = { name: 'ending', cause: this.cause };
+    this.lastRun?.drop();
+    this.lastRun = run;
+    this.leaveUnreadWatches();
+  }
+
+  /** A page whose result is outdated on arrival is busy, so its next run does not try its luck first. */
+  private planAfter(run: LiveRun, runMs: number): Plan {
+    if (run.outdated.length === 0 || !this.options.atOneMoment) return PLAIN;
+    if (run.pin !== null) return { kind: 'pinned', overtaking: new Overtaking().note(run, runMs) };
+    return run.taken.size > 1 || this.plan.kind !== 'plain' ? { kind: 'ahead' } : PLAIN;
+  }
+
+  /** Plans the next attempt after a run whose answers no moment had. */
+  private tryAgain(run: LiveRun, runMs?: number): void {
+    const { clock, warnings } = this.queries.parts;
+    const nowMs = clock.monotonicMs();
+    const overtaking = (this.plan.kind === 'pinned' ? this.plan.overtaking : new Overtaking()).note(run, runMs);
+    this.plan = { kind: 'pinned', overtaking };
+    overtaking.sinceMs = Math.min(overtaking.sinceMs, nowMs);
+    const isStarved = nowMs - overtaking.sinceMs >= OVERTAKEN_SECONDS_MAX * 1000;
+    if (isStarved) warnings.overtaken(this.read, overtaking, OVERTAKEN_SECONDS_MAX);
+    // `pauseMs` spaces the results, so it does not delay one that is due already.
+    this.rest(isStarved ? OVERTAKEN_PAUSE_MS : Math.min(this.options.pauseMs, REPEAT_PAUSE_MS), 'changed');
+  }
+
+  private deliver(run: LiveRun, result: Awaited<Result>, moment: number): void {
     const { clock, warnings } = this.queries.parts;
     const pauseEndMs = clock.monotonicMs() + this.options.pauseMs;
     const rest = (): void => this.rest(pauseEndMs - clock.monotonicMs(), null);
@@ -175,112 +261,10 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
     }
     if (run.unawaitedView !== null) warnings.unawaitedRead(run.unawaitedView);
     else if (run.taken.size === 0) warnings.noRead();
-    if (isDeepStrictEqual(copy, this.shown)) return rest();
-    [this.shown, this.hasResult] = [copy, true];
-    this.subscriber.next({ parts: [[result]], release: rest });
-  }
-
-  private beOvertaken(): Overtaking {
-    return (this.overtaking ??= {
-      sinceMs: this.queries.parts.clock.monotonicMs(),
-      watches: new Set(),
-      needsHold: false,
-      runsInHold: false,
-    });
-  }
-
-  /** Plans the next attempt after a run whose answers no moment had. */
-  private tryAgain(run: LiveRun, overtaking: Overtaking): void {
-    const { clock, warnings } = this.queries.parts;
-    const nowMs = clock.monotonicMs();
-    for (const { watch } of run.outdated) overtaking.watches.add(watch);
-    overtaking.sinceMs = Math.min(overtaking.sinceMs, nowMs);
-    // Each default read of a followed topic lets newer transactions in, so fetching ahead without a hold would only lose time.
-    const isFollowed = ({ view, watches }: SharedWatch): boolean => watches.holds.isFollowed(view);
-    overtaking.needsHold = this.fetchesAhead || [...overtaking.watches].some(isFollowed);
-    this.fetchesAhead = true;
-    const isStarved = nowMs - overtaking.sinceMs >= OVERTAKEN_SECONDS_MAX * 1000;
-    if (isStarved) warnings.overtaken(viewsOf(overtaking.watches), OVERTAKEN_SECONDS_MAX);
-    // `pauseMs` spaces the results, so it does not delay one that is due already.
-    this.rest(isStarved ? OVERTAKEN_PAUSE_MS : Math.min(this.options.pauseMs, REPEAT_PAUSE_MS), 'changed');
-  }
-
-  /** Takes no place in a lane, so that all viewers of a busy page share one hold and its answers. */
-  private async fetchAhead(): Promise<void> {
-    const { overtaking } = this;
-    this.state = 'busy';
-    const run = (this.nextRun = new LiveRun(this));
-    const nowMs = this.queries.parts.clock.monotonicMs();
-    this.behindSinceMs = Math.min(this.behindSinceMs, nowMs);
-    if (overtaking?.needsHold && nowMs - this.behindSinceMs >= HOLD_AFTER_MS)
-      await this.holdWrites([...overtaking.watches]);
-    await run.fetchAhead(this.lastRun!);
-    // A read that has failed may be one that the function no longer makes.
-    const moment = run.passingFailure === null ? await run.moment(this.moment) : null;
-    if (moment === null || !overtaking?.runsInHold || this.subscriber.closed) this.endHolds();
-    if (this.subscriber.closed) return;
-    if (moment !== null || run.passingFailure !== null) return this.enterLane();
-    this.lastRun!.drop();
-    [this.lastRun, this.nextRun] = [run, null];
-    this.tryAgain(run, this.beOvertaken());
-  }
-
-  private async holdWrites(watches: readonly SharedWatch[]): Promise<void> {
-    const clients = new Set(watches.map((watch) => watch.watches));
-    this.releaseHolds = await Promise.all(
-      Array.from(clients, (client) => client.holds.hold(viewsOf(watches.filter((watch) => watch.watches === client)))),
-    );
-    // Changes from before the hold that are still on their way would outdate the new answers.
-    await Promise.all(watches.map(async ({ stream }) => stream?.proofs.prove([])));
-    // The intake comes last, so that the state at which it pauses is one of the time in which the other writes are held.
-    for (const client of this.subscriber.closed ? [] : clients) {
-      const ofClient = (some: Iterable<SharedWatch>): string[] =>
-        viewsOf([...some].filter((watch) => watch.watches === client));
-      const hold = client.holds.holdIntake(ofClient(this.watches), ofClient(watches), this.moment);
-      if (hold !== null) this.intakeHolds.set(client, hold);
-    }
-    await Promise.all(Array.from(this.intakeHolds.values(), ({ settled }) => settled));
-  }
-
-  private endHolds(): void {
-    for (const release of this.releaseHolds.splice(0)) release();
-    for (const hold of this.intakeHolds.values()) hold.release();
-    this.intakeHolds.clear();
-  }
-
-  private rest(pauseMs: number, cause: Cause | null): void {
-    this.pauseEndMs = this.queries.parts.clock.monotonicMs() + pauseMs;
-    this.cause ??= cause;
-    this.state = 'idle';
-    this.advance();
-  }
-
-  private want(cause: Cause): void {
-    if (this.cause === cause || this.cause === 'changed') return;
-    const isQueued = this.state === 'queued';
-    this.leaveLane();
-    this.cause = cause;
-    if (isQueued) this.enterLane();
-    else this.advance();
-  }
-
-  private enterLane(): void {
-    this.state = 'queued';
-    this.queries.lanes[this.cause!].add(this);
-  }
-
-  private leaveLane(): void {
-    if (this.state === 'queued') this.queries.lanes[this.cause!].waiting.delete(this);
-  }
-
-  private advance(): void {
-    if (this.state !== 'idle' || this.cause === null || this.subscriber.closed) return;
-    const { clock, scheduler } = this.queries.parts;
-    const begin = (): void => (this.fetchesAhead ? void this.fetchAhead() : this.enterLane());
-    const leftMs = this.pauseEndMs - clock.monotonicMs();
-    if (leftMs <= 0) return begin();
-    this.state = 'pausing';
-    this.cancelPause = scheduler.after(leftMs, begin);
+    const isNew = this.shown === null || !isDeepStrictEqual(copy, this.shown.copy);
+    this.shown = { copy, moment };
+    if (isNew) this.subscriber.next({ parts: [[result]], release: rest });
+    else rest();
   }
 
   private leaveUnreadWatches(): void {
@@ -291,5 +275,3 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
     }
   }
 }
-
-const viewsOf = (watches: Iterable<SharedWatch>): string[] => [...new Set(Array.from(watches, ({ view }) => view))];

@@ -1,9 +1,9 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
-import { TidelineError } from '#kernel';
+import type { TidelineError } from '#kernel';
 import type { Answer } from './answer.js';
+import { outsideRuns, withinRun, type Run } from './current-run.js';
 import { followedReads, type FollowedRead, type ViewReads } from './followed-reads.js';
-import type { IntakeHold } from './intake-hold.js';
 import { momentOf, type AnswerTimes } from './moments.js';
+import type { Pin } from './pins.js';
 import type { Follower, SharedWatch, SharedWatches } from './shared-watches.js';
 
 /** A live query, as its runs see it. */
@@ -12,8 +12,6 @@ export interface RunOwner extends Follower {
   readonly watches: Set<SharedWatch>;
   /** The tick at which it was subscribed. It uses no answer that was asked for earlier. */
   readonly subscribedAt: number;
-  /** The holds on PostgreSQL's intake that the query has now, by client. */
-  readonly intakeHolds: ReadonlyMap<SharedWatches, IntakeHold>;
   changed(): void;
 }
 
@@ -23,23 +21,6 @@ export interface TakenAnswer {
   readonly watch: SharedWatch;
 }
 
-/** All clients share the storage, so that a function may read with several. */
-const runs = new AsyncLocalStorage<LiveRun | undefined>();
-let runningCount = 0;
-
-/** Returns the run whose function the caller is part of. A timer or a socket may outlive the function that made it. */
-export const currentRun = (): LiveRun | undefined => {
-  const run = runs.getStore();
-  return run?.stage === 'running' ? run : undefined;
-};
-
-/** @throws TidelineError `bad-request` within the function of `live` */
-export const refuseInLive = (what: string): void => {
-  if (currentRun() === undefined) return;
-  const rule = 'it runs again and again, and may only read entries of views';
-  throw new TidelineError('bad-request', `the function of live cannot ${what}: ${rule}`);
-};
-
 const keyOf = ({ view, name }: FollowedRead): string => `${view} ${name}`;
 
 /**
@@ -47,18 +28,23 @@ const keyOf = ({ view, name }: FollowedRead): string => `${view} ${name}`;
  *
  *     ahead: answers may be fetched ──► running ──► returned ──► followed: a change of an answer causes the next run ──► dropped
  */
-export class LiveRun {
+export class LiveRun implements Run {
+  readonly of = 'live';
   stage: 'ahead' | 'running' | 'returned' | 'followed' | 'dropped' = 'ahead';
   /** The answers that the function has asked for. Until it returns, also those that were only fetched ahead. */
   readonly taken = new Set<TakenAnswer>();
-  /** The answers that the function has needed, but that were not fetched ahead. */
-  readonly unforeseen: TakenAnswer[] = [];
+  /** The pin at which the run reads the views that this has. `LiveQuery.prepare` sets it before the first read. */
+  pin: Pin | null = null;
+  /** Called by `drop`. `LiveQuery.call` sets it, so that its timer ends with the query. */
+  whenDropped: (() => void) | null = null;
   /** The view of a read that was not answered when the function returned. */
   unawaitedView: string | null = null;
   private readonly byClient = new Map<SharedWatches, Map<string, TakenAnswer>>();
   /** The answers that the function has asked for, and whether it has got each before it returned. */
   private readonly used = new Map<TakenAnswer, boolean>();
   private readonly unanswered = new Set<FollowedRead>();
+  /** The answers for which a hold on level 8 is known to have lasted. */
+  private readonly confirmed = new Set<Answer>();
 
   constructor(private readonly owner: RunOwner) {}
 
@@ -67,6 +53,14 @@ export class LiveRun {
     for (const { answer, watch } of this.taken)
       if (answer.passingFailure !== null) return { view: watch.view, error: answer.passingFailure };
     return null;
+  }
+
+  get isRunning(): boolean {
+    return this.stage === 'running';
+  }
+
+  get awaitsRead(): boolean {
+    return this.unanswered.size > 0;
   }
 
   get outdated(): TakenAnswer[] {
@@ -90,27 +84,26 @@ export class LiveRun {
 
   async call<Result>(read: () => Result): Promise<Awaited<Result>> {
     this.stage = 'running';
-    runningCount++;
     try {
-      return await runs.run(this, read);
+      return await withinRun(this, read);
     } finally {
       if (this.stage === 'running') this.stage = 'returned';
       for (const { view } of this.unanswered) this.unawaitedView = view;
       for (const taken of this.taken) if (!this.used.has(taken)) this.giveBack(taken);
-      // Before Node 24, every promise of the process is slower while a storage is in use.
-      if (--runningCount === 0) runs.disable();
     }
   }
 
   /** Resolves with a tick by which all answers have held together, at a moment from `notBefore` on, or with null if none is proven. */
   async moment(notBefore: number): Promise<number | null> {
     const all = [...this.taken].filter((taken) => this.stage === 'ahead' || this.used.get(taken));
-    const unconfirmed = all.flatMap(({ answer }) => (answer.hold !== null && !answer.isConfirmed ? answer : []));
-    const confirm = async (answer: Answer): Promise<boolean> => (answer.isConfirmed ||= await answer.hold!.confirm());
-    if (unconfirmed.length > 0 && (await Promise.all(unconfirmed.map(confirm))).includes(false)) return null;
-    const counted = all.filter(({ answer }) => answer.hold === null);
-    // The answers of one hold are of one state, so they count as a single answer.
-    const answers = [...new Set(all.map(({ answer }): AnswerTimes => answer.hold ?? answer))];
+    const pinned = all.flatMap(({ answer }) => (answer.pin === null ? [] : answer));
+    if (this.pin?.hold !== undefined && !pinned.every((answer) => this.confirmed.has(answer))) {
+      if (!(await this.pin.hold.confirm())) return null;
+      for (const answer of pinned) this.confirmed.add(answer);
+    }
+    const counted = all.filter(({ answer }) => answer.pin === null);
+    // The answers at one pin are of one state, so they count as a single answer.
+    const answers: AnswerTimes[] = [...counted.map(({ answer }) => answer), ...(pinned.length > 0 ? [this.pin!] : [])];
     const known = momentOf(answers, notBefore);
     if (known !== null) return known;
     // No proof can help an answer that a change has concerned first.
@@ -132,17 +125,17 @@ export class LiveRun {
   /** Stops following the reads. `taken` stays, so that a later run can fetch them ahead. */
   drop(): void {
     this.stage = 'dropped';
+    this.whenDropped?.();
+    this.pin?.hold?.release();
     for (const taken of this.taken) this.stopUsing(taken);
   }
 
   /** Returns a client's reads for this run. */
   readsOf(watches: SharedWatches): ViewReads {
-    // Connections and timers that a read begins are shared with other callers.
-    return followedReads((read) => runs.run(undefined, () => this.answer(watches, read)) as never);
+    return followedReads((read) => outsideRuns(() => this.answer(watches, read)) as never);
   }
 
   private async answer(watches: SharedWatches, read: FollowedRead): Promise<unknown> {
-    const isForeseen = this.byClient.get(watches)?.has(keyOf(read)) === true;
     this.unanswered.add(read);
     const taken = await this.take(watches, read);
     if (taken === null) return read.ask(watches.parts.reader, () => undefined);
@@ -150,7 +143,6 @@ export class LiveRun {
     await taken.answer.settled;
     this.unanswered.delete(read);
     if (this.stage === 'running') this.used.set(taken, true);
-    if (!isForeseen) this.unforeseen.push(taken);
     return taken.answer.copy();
   }
 
@@ -169,8 +161,8 @@ export class LiveRun {
         await watch.opening;
         continue;
       }
-      const hold = owner.intakeHolds.get(watches);
-      const taken = { answer: watch.answerTo(read, owner.subscribedAt, hold?.holds(read.view) ? hold : null), watch };
+      const pin = this.pin !== null && watch.isAt(this.pin) ? this.pin : null;
+      const taken = { answer: watch.answerTo(read, owner.subscribedAt, pin), watch };
       taken.answer.users.add(this);
       this.taken.add(taken);
       byKey.set(keyOf(read), taken);

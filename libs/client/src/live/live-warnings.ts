@@ -1,4 +1,13 @@
 import type { TidelineError } from '#kernel';
+import type { Overtaking } from './overtaking.js';
+
+const NAME_CHARS_MAX = 80;
+
+/** Returns the function's name, or else the beginning of its text. */
+const nameOf = (read: () => unknown): string => {
+  const text = read.name || String(read).replace(/\s+/g, ' ');
+  return `"${text.length > NAME_CHARS_MAX ? `${text.slice(0, NAME_CHARS_MAX)}…` : text}"`;
+};
 
 /** Tells the application why a live query is silent or may be wrong. A thousand viewers of one page cause each warning only once. */
 export class LiveWarnings {
@@ -8,10 +17,21 @@ export class LiveWarnings {
     this.warn(`live queries of view ${view} wait until it has been mended`, message);
   }
 
-  overtaken(views: readonly string[], seconds: number): void {
+  overtaken(
+    read: () => unknown,
+    { busyViews, advice }: Pick<Overtaking, 'busyViews' | 'advice'>,
+    seconds: number,
+  ): void {
     this.warn(
-      `a live query has had no result for ${seconds} seconds, because ${views.toSorted().join(' and ')} kept changing while it read`,
-      'it keeps trying. Make its reads sooner and in parallel, or read one derived view that joins them. If a result may mix moments, give live { atOneMoment: false }',
+      `the live query ${nameOf(read)} has had no result for ${seconds} seconds, because ${busyViews.toSorted().join(' and ')} kept changing while it read`,
+      `${advice}. It keeps trying. If a result may mix moments, give live { atOneMoment: false }`,
+    );
+  }
+
+  unreturned(read: () => unknown, seconds: number): void {
+    this.warn(
+      `the function of the live query ${nameOf(read)} has not returned after ${seconds} seconds`,
+      'its page gets no result until it does. Give each call of another service a timeout',
     );
   }
 

@@ -1,3 +1,4 @@
+import type { Scheduler } from '#kernel';
 import { bytesOfChange, type RowChange } from '#wire';
 import type { Answer } from './answer.js';
 import { tick } from './moments.js';
@@ -19,6 +20,10 @@ export class RecentChanges {
   private bytes = 0;
   /** Every change that has arrived after this tick is kept. */
   private keptFrom = tick();
+  /** The answers of this turn that wait for a replay, by the tick from which they lack changes. */
+  private readonly replays = new Map<number, ReadIndex>();
+
+  constructor(private readonly scheduler: Scheduler) {}
 
   add(changes: readonly RowChange[]): void {
     if (changes.length === 0) return;
@@ -31,6 +36,25 @@ export class RecentChanges {
     }
   }
 
+  /** Shows an answer at a pin the changes that have arrived since this tick, which it may lack. The answers of one turn share the pass. */
+  replay(answer: Answer, from: number): void {
+    const known = this.replays.get(from);
+    const index = known ?? new ReadIndex();
+    index.add(answer);
+    if (known !== undefined) return;
+    this.replays.set(from, index);
+    this.scheduler.defer(() => {
+      this.replays.delete(from);
+      if (from < this.keptFrom) for (const { changed } of index.reads.keys()) changed();
+      else for (const change of this.since(from)) index.apply(change);
+    });
+  }
+
+  private since(from: number): RowChange[] {
+    const first = this.items.findLastIndex(({ arrivedAt }) => arrivedAt < from) + 1;
+    return this.items.slice(first).flatMap(({ changes }) => changes);
+  }
+
   /** Extends the spans of the answers back to this tick, unless a change that has arrived since concerns them. */
   extendBack(answers: readonly Answer[], from: number): void {
     const unchanged = new Set(answers.filter(({ held, hasKnownPast }) => hasKnownPast && held!.from > from));
@@ -38,8 +62,7 @@ export class RecentChanges {
     const index = new ReadIndex();
     for (const answer of unchanged) index.add({ scope: answer.scope, changed: () => unchanged.delete(answer) });
     // The answers are of the time after the changes, so each change is undone.
-    for (const { changes } of this.items.slice(this.items.findLastIndex(({ arrivedAt }) => arrivedAt < from) + 1))
-      for (const { key, before, after } of changes) index.apply({ key, before: after, after: before });
+    for (const { key, before, after } of this.since(from)) index.apply({ key, before: after, after: before });
     for (const answer of unchanged) answer.held = { from, until: answer.held!.until };
   }
 }

@@ -9,9 +9,8 @@ import type { ViewReader } from '../view-reader.js';
 import { Answer } from './answer.js';
 import { ChangeProofs } from './change-proofs.js';
 import type { FollowedRead } from './followed-reads.js';
-import { HoldRequests } from './hold-requests.js';
-import type { IntakeHold } from './intake-hold.js';
 import type { LiveWarnings } from './live-warnings.js';
+import type { Pin, Pins } from './pins.js';
 import { ReadIndex } from './read-index.js';
 import { RecentChanges } from './recent-changes.js';
 
@@ -28,7 +27,6 @@ export interface Follower {
 /** The watches of one client's live queries: one for each view. */
 export class SharedWatches {
   readonly byView = new Map<string, SharedWatch>();
-  readonly holds: HoldRequests;
 
   constructor(
     readonly parts: {
@@ -36,10 +34,9 @@ export class SharedWatches {
       readonly rng: Rng;
       readonly reader: ViewReader;
       readonly warnings: LiveWarnings;
+      readonly pins: Pins;
     },
-  ) {
-    this.holds = new HoldRequests({ router: parts.router, scheduler: parts.reader.options.scheduler });
-  }
+  ) {}
 
   /**
    * Returns the view's watch. It names these fields unless it has no room for them. A watch that lacks a field gets a successor, and stays
@@ -68,7 +65,8 @@ export class SharedWatch {
   private readonly answers = new Map<string, Answer>();
   /** Reads at the watch's gateway, which reads at the hosts that it watches. Other hosts may pass through other states. */
   private readonly reader: ViewReader;
-  private readonly heldReader: ViewReader;
+  /** The gets at one pin share their requests, and so their reader. */
+  private readonly pinnedReaders = new WeakMap<Pin, ViewReader>();
   private readonly followers = new Set<Follower>();
   private gateway: Gateway | undefined;
   private begin = (): void => undefined;
@@ -80,24 +78,36 @@ export class SharedWatch {
     readonly fields: ReadonlySet<string>,
   ) {
     this.reader = watches.parts.reader.through(() => this.gateway);
-    this.heldReader = watches.parts.reader.through(() => this.gateway, { isHeld: true });
     this.stop = this.open();
   }
 
   /**
    * Returns an answer that no change has concerned yet and that was asked for after this tick, or else asks for one. The read is noted in
-   * the same turn in which it is asked, so that no change falls between the two. Within a hold, only the users of that hold share an answer.
+   * the same turn in which it is asked, so that no change falls between the two. At a pin, only the users of that pin share an answer.
    */
-  answerTo(read: FollowedRead, askedAfter: number, hold: IntakeHold | null): Answer {
+  answerTo(read: FollowedRead, askedAfter: number, pin: Pin | null): Answer {
     const known = read.isFleeting ? undefined : this.answers.get(read.name);
-    const isShared = known?.hold === hold && known.error === null && known.askedAt > askedAfter;
-    if (isShared && (hold !== null || !known.isOutdated)) return known;
+    const isShared =
+      known !== undefined && known.pin?.id === pin?.id && known.error === null && known.askedAt > askedAfter;
+    if (isShared && (pin !== null || !known.isOutdated)) return known;
     // Without its fields, a query depends on the whole view.
     const scope = this.names(read.fields) ? read.newScope() : { prefix: '' };
-    const answer = new Answer(read, scope, hold === null ? this.reader : this.heldReader, hold);
+    const answer = new Answer(read, scope, pin === null ? this.reader : this.readerAt(pin), pin);
+    if (pin !== null && pin.hold === undefined) this.stream!.recent.replay(answer, pin.askedAt);
     this.answers.set(read.name, answer);
     this.index.add(answer);
     return answer;
+  }
+
+  /** Whether the view can be read at this pin. */
+  isAt(pin: Pin): boolean {
+    return pin.views.has(this.view) && pin.clusterId === this.watches.parts.pins.clusterId;
+  }
+
+  private readerAt(pin: Pin): ViewReader {
+    const reader = this.pinnedReaders.get(pin) ?? this.reader.at(pin);
+    this.pinnedReaders.set(pin, reader);
+    return reader;
   }
 
   /** Stops following an answer that no query uses any more. */
@@ -132,7 +142,7 @@ export class SharedWatch {
         if (this.stream === null) {
           const flushable = { router, scheduler, timeoutMs, broken, gateway: this.gateway! };
           const proofs = new ChangeProofs({ ...flushable, streamId: item.flushed ? streamId : null });
-          this.stream = { proofs, recent: new RecentChanges() };
+          this.stream = { proofs, recent: new RecentChanges(scheduler) };
           this.opening = refusedSinceMs = null;
           this.restartFollowers();
           this.begin();
@@ -194,6 +204,10 @@ export class SharedWatch {
     for (const follower of this.followers) follower.end(error);
   }
 }
+
+export const viewsOf = (watches: Iterable<SharedWatch>): string[] => [
+  ...new Set(Array.from(watches, ({ view }) => view)),
+];
 
 const tooOld = ({ code, message, details }: TidelineError): TidelineError =>
   new TidelineError(code, `live needs version 0.5.0 on every gateway and host of views: ${message}`, { details });

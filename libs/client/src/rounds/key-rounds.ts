@@ -17,7 +17,7 @@ import { wrongKind } from '../argument-checks.js';
 import { callerContext } from '../caller-context.js';
 import { OwnError } from '../caller-errors.js';
 import type { RecordToAppend } from '../client-requests.js';
-import { refuseInLive } from '../live/live-run.js';
+import { refuseInLive } from '../live/current-run.js';
 import { bytesOfRecord, recordInput } from '../record-inputs.js';
 import type { RecordWriter } from '../record-writer.js';
 import type { GatewayRouter } from '../routing/gateway-router.js';

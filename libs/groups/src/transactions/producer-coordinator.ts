@@ -12,6 +12,7 @@ import {
   decodeProducer,
   type ProducerEpoch,
   type ProducerRecord,
+  type ProducerTransaction,
   type TransactionState,
 } from './producer-record.js';
 import * as steps from './producer-steps.js';
@@ -179,6 +180,13 @@ export class ProducerCoordinator implements TermParticipant {
     if (term === null) return [];
     await term.confirm();
     return [...this.tableOf(term).all].map(([id, record]) => descriptionOf(id, record));
+  }
+
+  /** Returns the transactions that are open or ending, as this coordinator knows them. Its term may be over. */
+  underWay(): ProducerTransaction[] {
+    return [...(this.table?.all.values() ?? [])].flatMap(({ transaction }) =>
+      isUnderWay(transaction) ? transaction! : [],
+    );
   }
 
   async resume(term: CoordinatorTerm): Promise<void> {

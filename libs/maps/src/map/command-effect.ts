@@ -98,10 +98,10 @@ export const answerOf = (
   found: FoundCommand,
   op: Op,
   at: ReadContext,
-  target: CommandTarget,
+  source: CommandEntrySource,
   failed: (error: unknown) => void,
 ): Result | Rejection =>
-  runCommand(found, op, { key: at.key, value: null }, sourceOf(target), failed, (states, args) =>
+  runCommand(found, op, { key: at.key, value: null }, source, failed, (states, args) =>
     readWith(found, op, states, args, at),
   );
 
@@ -117,7 +117,7 @@ const readWith = (
   return reject('bad-request', `${op.name} writes, and so it has to be a record`);
 };
 
-const sourceOf = (target: CommandTarget): CommandEntrySource => {
+export const sourceOf = (target: CommandTarget): CommandEntrySource => {
   const { live, names } = target;
   return {
     dataType: live === null ? null : live.dataType < 0 ? '' : names[live.dataType],

@@ -54,7 +54,7 @@ import { redisTypeOf } from '../types/any-entry.js';
 import { countLive, expiredKeysOf } from './expired-entries.js';
 import { scanHashes, type HashScanItems, type HashScanRequest } from './hash-scan.js';
 import { KeyScans, type ScanRequest } from './key-scans.js';
-import { RecordCommands, rejected, type RecordCommandsOptions } from './record-commands.js';
+import { RecordCommands, rejected, type RecordCommandsOptions, type StateOfKey } from './record-commands.js';
 import { ViewRetention } from './view-retention.js';
 import { ViewShares, type SharePlan } from './view-shares.js';
 import type { TrialFailure } from './write-trial.js';
@@ -466,8 +466,13 @@ export class MapView {
   }
 
   /** See `RecordCommands.answers`. */
-  readCommands(commands: readonly KeyCommand[], time: LogTime): ApplyResult[] {
-    return this.commands.answers(commands, time);
+  readCommands(commands: readonly KeyCommand[], time: LogTime, stateOf?: StateOfKey): ApplyResult[] {
+    return this.commands.answers(commands, time, stateOf);
+  }
+
+  /** Returns an entry that a listener of `onLeaving` is shown, as `get` and as `copies` would. Both forms never change. */
+  keep(stored: StoredEntry): { readonly entry: Entry; readonly state: CommandState } {
+    return { entry: this.state.entryOf(stored), state: this.commands.stateOf(stored) };
   }
 
   /** Returns the commands that would fail if the records came next, at `time`. See `WriteTrial`. */

@@ -29,13 +29,14 @@ import {
   type DataType,
   type FoundCommand,
 } from '../types/data-type.js';
-import { entriesOf, opOfRead } from '../types/run-command.js';
+import { entriesOf, opOfRead, statesOfKeys, type CommandEntrySource } from '../types/run-command.js';
 import {
   answerOf,
   commandState,
   effectOf,
   effectsOf,
   recordOfCommand,
+  sourceOf,
   type CommandTarget,
   type PutEffect,
 } from './command-effect.js';
@@ -86,6 +87,14 @@ const checkGuard = (args: readonly Buffer[], read: (key: Buffer) => StoredEntry 
   }
   return { result: OK, skipped: 0 };
 };
+
+/** Returns the live entry under a key, in the form that commands take. */
+export type StateOfKey = (key: Buffer) => CommandState | null;
+
+const sourceOfStates = (own: CommandState | null, stateOf: StateOfKey): CommandEntrySource => ({
+  dataType: own?.dataType ?? null,
+  states: (_type, otherKeys) => [own, ...statesOfKeys(otherKeys, stateOf)],
+});
 
 /** Applies the commands that records carry, and answers read-only commands. */
 export class RecordCommands {
@@ -336,13 +345,16 @@ export class RecordCommands {
     draft.isInArena = false;
   }
 
-  /** Returns the answers of read-only commands at `time`. Commands that write are rejected with `bad-request`. */
-  answers(commands: readonly KeyCommand[], time: LogTime): ApplyResult[] {
+  /**
+   * Returns the answers of read-only commands at `time`. Commands that write are rejected with `bad-request`. With `stateOf`, the commands
+   * read the entries that it gives, and not the view's.
+   */
+  answers(commands: readonly KeyCommand[], time: LogTime, stateOf?: StateOfKey): ApplyResult[] {
     let bytes = 0;
     scanWork.bytes = 0;
     return commands.map((command, index) => {
       if (bytes > RESULTS_TOGETHER_BYTES_MAX || scanWork.bytes > SCANNED_TOGETHER_BYTES_MAX) return TOO_LONG_TOGETHER;
-      const answer = this.answer(command, time);
+      const answer = this.answer(command, time, stateOf);
       // Such a result was made before it was refused.
       if (answer.code === 'record-too-large') scanWork.bytes += RESULT_BYTES_MAX;
       if (commands.length > 1 && answer.value !== null) bytes += resultBytes(answer.value);
@@ -359,6 +371,10 @@ export class RecordCommands {
     });
   }
 
+  stateOf(stored: StoredEntry): CommandState {
+    return commandState({ readsInPlace: true }, stored, this.targetOf(null, this.state.logTime));
+  }
+
   /** See `WriteTrial`. */
   failuresOf(records: readonly RecordInput[], time: LogTime): TrialFailure[] {
     const { state, commands } = this;
@@ -367,16 +383,17 @@ export class RecordCommands {
     return new WriteTrial({ state, commands, limit, defaultTtlMs, stateOf }, time).run(records);
   }
 
-  private answer(command: KeyCommand, time: LogTime): ApplyResult {
+  private answer(command: KeyCommand, time: LogTime, stateOf?: StateOfKey): ApplyResult {
     const { key } = command;
     const op = opOfRead(command);
     const { state } = this;
     const found = this.commands.find(op.name);
     if (!found) return rejected('unknown-command', unknownCommand(op.name));
-    const live = this.state.read(key, time);
-    const liveOffset = asOffset(live === null ? 0 : live.offset);
-    const target = this.targetOf(live, time);
-    const answer = answerOf(found, op, { key, time }, target, (error) => this.reportDefect(op, state.offset, error));
+    const given = stateOf?.(key) ?? null;
+    const live = stateOf === undefined ? this.state.read(key, time) : null;
+    const liveOffset = asOffset((given ?? live)?.offset ?? 0);
+    const source = stateOf === undefined ? sourceOf(this.targetOf(live, time)) : sourceOfStates(given, stateOf);
+    const answer = answerOf(found, op, { key, time }, source, (error) => this.reportDefect(op, state.offset, error));
     return 'effect' in answer
       ? rejected(answer.code, answer.message, liveOffset)
       : { ok: true, code: '', message: '', value: answer, entryOffset: liveOffset };

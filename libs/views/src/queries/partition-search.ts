@@ -39,6 +39,21 @@ export interface SearchedRows {
   get(key: Buffer, time: LogTime): Entry | null;
   /** Returns the text of an entry that exists at `time`; it is empty for a collection. */
   textOf(key: Buffer, time: LogTime): string | null;
+  /** Present if the search is at a pin. */
+  readonly changed?: ChangedRows;
+}
+
+/**
+ * The keys that have changed since a pin. The indexes and the order of keys have their present rows, so a search skips those items, and
+ * tests the former rows one by one. Keys have one character per byte.
+ */
+export interface ChangedRows {
+  has(key: string): boolean;
+  keys(): Iterable<string>;
+  /** Returns the parsed row that was live at the pin, or null. */
+  formerRowOf(key: string): { readonly row: unknown } | null;
+  /** Returns the parsed row that the indexes have now, even if it has expired, or null. */
+  presentRowOf(key: string): { readonly row: unknown } | null;
 }
 
 /** Returns one partition's share of a number of evenly spread keys, with four standard deviations to spare. */
@@ -200,11 +215,20 @@ export class PartitionSearch {
     return new OrderedWalk(this.itemsOf(plan), plan, this.matcher.order, this.after);
   }
 
-  /** Returns the keys of the rows that are too large for the plan's index, up to one more than a search may read. */
+  /**
+   * Returns the keys whose rows the plan's index does not list: those that are too large, up to one more than a search may read, and those
+   * that have changed since the pin.
+   */
   private unlistedOf({ index }: QueryPlan): string[] {
+    const { matcher, rows, needs } = this;
     const keys: string[] = [];
-    index?.unlisted.walk('', (key) => !this.matcher.hasKey(key) || keys.push(key) <= this.needs.limits.rows);
-    return keys;
+    const isUnchanged = (key: string): boolean => matcher.hasKey(key) && rows.changed?.has(key) !== true;
+    index?.unlisted.walk('', (key) => !isUnchanged(key) || keys.push(key) <= needs.limits.rows);
+    return keys.concat(this.changedKeys);
+  }
+
+  private get changedKeys(): string[] {
+    return [...(this.rows.changed?.keys() ?? [])].filter((key) => this.matcher.hasKey(key));
   }
 
   /** The order of the keys tells the size of their range. If that is too large, an index may pass the other keys' items instead. */
@@ -234,12 +258,18 @@ export class PartitionSearch {
   private countByRanks({ size, index }: QueryPlan): number | null {
     const expired = this.mayHaveExpired ? this.rows.map.expiredKeys(this.bounds.time, EXPIRED_ROWS_MAX) : [];
     if (expired === null) return null;
+    const { changed } = this.rows;
     const isCounted = (key: string): boolean => {
+      if (index?.unlisted.has(key) === true) return false;
+      if (changed?.has(key) === true) {
+        const present = changed.presentRowOf(key);
+        return present !== null && this.matcher.placeOf(key, present.row) !== null;
+      }
       const bytes = Buffer.from(key, 'latin1');
-      const text = index?.unlisted.has(key) === true ? null : this.rows.textOf(bytes, ALWAYS);
+      const text = this.rows.textOf(bytes, ALWAYS);
       return text !== null && this.matcher.placeOf(key, this.rows.readRow(bytes, text)) !== null;
     };
-    return size - expired.filter(isCounted).length;
+    return size - [...new Set([...expired, ...this.changedKeys])].filter(isCounted).length;
   }
 
   /** Offers the rows of these keys, and returns how many of them match. */
@@ -315,6 +345,7 @@ export class PartitionSearch {
   private placeOfItem(plan: QueryPlan, item: ItemReader, seen: Set<string> | null): string | null {
     const { matcher } = this;
     const { key } = item;
+    if (this.rows.changed?.has(key) === true) return null;
     const isOwn = key.startsWith(matcher.prefix);
     if ((isOwn ? (this.left.items -= plan.itemWeight) : --this.left.otherItems) < 0) throw this.refusal();
     if (!isOwn || plan.itemFilter?.holds(item) === false) return null;
@@ -327,14 +358,22 @@ export class PartitionSearch {
 
   private placeOfRow(key: string): string | null {
     const { rows, left, matcher } = this;
+    if (rows.changed?.has(key) === true) {
+      const former = rows.changed.formerRowOf(key);
+      return former && this.placeOfParsed(key, former.row);
+    }
     const bytes = Buffer.from(key, 'latin1');
     const text = rows.textOf(bytes, this.bounds.time);
     if (text === null) return null;
     if (--left.rows < 0 || (left.rowBytes -= text.length * this.rowWeight) < 0) throw this.refusal();
-    const row = matcher.fields.length > 0 ? rows.readRow(bytes, text) : undefined;
+    return this.placeOfParsed(key, matcher.fields.length > 0 ? rows.readRow(bytes, text) : undefined);
+  }
+
+  private placeOfParsed(key: string, row: unknown): string | null {
+    const { rows, matcher } = this;
     const problem = rows.readRow.problemIn?.(row, matcher.fields) ?? null;
     if (problem === null || !matcher.hasKey(key)) return matcher.placeOf(key, row);
-    const message = `${this.bounds.view} cannot tell whether row ${JSON.stringify(bytes.toString())} matches: ${problem}`;
+    const message = `${this.bounds.view} cannot tell whether row ${JSON.stringify(Buffer.from(key, 'latin1').toString())} matches: ${problem}`;
     throw new TidelineError('view-halted', message);
   }
 

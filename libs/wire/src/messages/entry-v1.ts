@@ -148,13 +148,16 @@ export const statedPartitions = optionalField(LEVEL_OF.splits, 'partitions', var
  * The view waits until it has applied `offset`, and then answers as of `time`, or as of its own last log time if that is null. The host of
  * a derived view requests the barriers itself: `maxLagMs` is how old they may be, and 0 asks for new ones. If the time
  * `isTimeUnlogged`, no entry counts as expired unless it is so by the view's own log time. `placement` is that by which a read of
- * a projection or derived view was routed (libs/view-reads placement.ts).
+ * a projection or derived view was routed (libs/view-reads placement.ts). With a `pin`, the view answers as it was at that pin.
  */
 const readPoint = joined(
   joined(message({ offset, time: optional(logTime) }), optionalField(LEVEL_OF.untimedBarriers, 'isTimeUnlogged', bool)),
   joined(
     optionalField(LEVEL_OF.derivedViews, 'maxLagMs', varint),
-    joined(statedPartitions, optionalField(LEVEL_OF.placedReads, 'placement', text)),
+    joined(
+      statedPartitions,
+      joined(optionalField(LEVEL_OF.placedReads, 'placement', text), optionalField(LEVEL_OF.pins, 'pin', text)),
+    ),
   ),
 );
 export type ReadPoint = Decoded<typeof readPoint>;

@@ -69,13 +69,18 @@ const scope = {
 };
 
 const read = {
-  /** `held` is linearizable without waiting for an intake. Only a live query sends it, while it holds that intake. */
-  consistency: choice('linearizable', 'session', 'bounded', 'stale', 'held'),
+  /**
+   * `held` is linearizable without waiting for an intake. Only a live query sends it, while it holds that intake. `pinned` goes with `pin`,
+   * so that a gateway which knows no pins refuses the read.
+   */
+  consistency: choice('linearizable', 'session', 'bounded', 'stale', 'held', 'pinned'),
   /** The lowest offset that the read must see; 0 for none. Reads of several partitions use `seen`. */
   minOffset: u64,
   /** The greatest lag of a `bounded` read. */
   maxLagMs: u32,
   timeoutMs: u32,
+  /** The id of the pin of a `pinned` read; otherwise empty. */
+  pin: since(LEVEL_OF.pins, text, ''),
 };
 export type GatewayRead = FieldValues<typeof read>;
 
@@ -232,4 +237,9 @@ export const gatewayServiceV1 = {
    * then stand still. `confirm` gives the same `mark` as `hold` only if nothing was appended in between. Gateways before 0.6.0 do not have this call.
    */
   holdIntake: requestCall(0x042d, intakeHoldRequest, intakeHoldAnswer),
+  /**
+   * Makes a pin: a moment after the call's start, at which views can be read for PIN_MS. The answer leaves out the views that the user
+   * may not read, that do not exist, or that come from another Kafka.
+   */
+  pin: requestCall(0x042e, message({ views: list(text) }), message({ id: text, views: list(text) })),
 } as const;

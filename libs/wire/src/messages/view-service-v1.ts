@@ -139,6 +139,19 @@ export type Effect = Decoded<typeof effect>;
 /** A host that serves an earlier version of the view refuses with `not-ready`. */
 export const versionMin = optionalField(LEVEL_OF.streams, 'versionMin', varint);
 
+/** A client's function has this long to make its reads at a pin. */
+export const PIN_MS = 5_000;
+
+/** A *pin* is one moment of some views: the offset and the log time of each partition behind them. */
+const pin = message({
+  id: text,
+  views: list(text),
+  cut: list(message({ topicId: text, partition: varint, offset, time: logTime })),
+  /** Whether the cut is known to divide no transaction. Hosts hear of a pin before that is known, and then once more. */
+  isProven: bool,
+});
+export type Pin = Decoded<typeof pin>;
+
 /** A host answers for one partition, or for all its partitions if the request names none. */
 export const viewServiceV1 = {
   get: requestCall(0x0301, key, message({ entry: optional(entry), position })),
@@ -242,6 +255,10 @@ export const viewServiceV1 = {
       position,
     }),
   ),
+  /** Lets the host keep its views as they are at the pin. */
+  pin: requestCall(0x0319, pin, nothing),
+  /** Ends the pins with these ids, and all pins whose cut has one of these topics. */
+  endPins: requestCall(0x031a, message({ ids: list(text), topicIds: list(text) }), nothing),
   stats: requestCall(0x0304, nothing, list(viewStats)),
   /** Returns archived entries in order of expiry, without those still waiting to be archived. Empty for a view without an archive. */
   archive: requestCall(0x0305, archiveRequest, archivePage),

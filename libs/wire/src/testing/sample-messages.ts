@@ -131,7 +131,7 @@ export const stats = [
 export const group = asGroupId(2);
 export const from = asOffset(5);
 export const target = { topic: 'orders', partition: 1 };
-export const read = { consistency: 'bounded' as const, minOffset: 0, maxLagMs: 500, timeoutMs: 2000 };
+export const read = { consistency: 'bounded' as const, minOffset: 0, maxLagMs: 500, timeoutMs: 2000, pin: '' };
 export const viewScan = {
   prefix: Buffer.from('a'),
   after: Buffer.from('ab'),

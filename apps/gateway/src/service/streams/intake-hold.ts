@@ -2,6 +2,7 @@ import type { LogTopic } from '#command-log';
 import { KAFKA_INTAKE, TidelineError } from '#kernel';
 import type { IntakeHoldAnswer, IntakeHoldRequest } from '#wire';
 import type { User } from '../../access/user.js';
+import type { GatewayLimits } from '../gateway-options.js';
 import type { WatchParts } from './watch-stream.js';
 
 const VIEWS_MAX = 256;
@@ -12,12 +13,21 @@ const NOT_HELD: IntakeHoldAnswer = { heldViews: [], mark: '' };
 
 const followsPostgres = ({ intake }: LogTopic): boolean => intake !== undefined && intake !== KAFKA_INTAKE;
 
+/** @throws TidelineError `method-not-allowed` */
+export const assertClientHolds = ({ clientHolds }: Pick<GatewayLimits, 'clientHolds'>): void => {
+  if (clientHolds === 'refuse')
+    throw new TidelineError(
+      'method-not-allowed',
+      'no client may hold writes (--client-holds refuse): upgrade it to 0.7.0',
+    );
+};
+
 /**
- * Passes a live query's hold on to the intake of PostgreSQL (intake-holds.ts in apps/materializer). See `gatewayServiceV1.holdIntake`.
+ * Passes the hold of a 0.6.0 client's live query on to the intake of PostgreSQL (intake-holds.ts in apps/materializer). See `gatewayServiceV1.holdIntake`.
  * @throws (rejects) TidelineError `forbidden` · `bad-request` · `not-ready`
  */
 export const holdIntake = async (
-  { topics, views: hosts }: Pick<WatchParts, 'topics' | 'views'>,
+  { topics, views: hosts, limits }: Pick<WatchParts, 'topics' | 'views'> & { readonly limits: GatewayLimits },
   user: User,
   { id, step, views, busyViews }: IntakeHoldRequest,
 ): Promise<IntakeHoldAnswer> => {
@@ -27,6 +37,7 @@ export const holdIntake = async (
       `a hold has at most ${VIEWS_MAX} views, and an id of ${ID_CHARS_MAX} characters`,
     );
   user.enter();
+  assertClientHolds(limits);
   for (const view of views) user.allowSome('read', view);
   await Promise.all(views.map((view) => topics.readable(view)));
   const heldViews = views.filter((view) => topics.topicsBehind(view).some(followsPostgres));
