@@ -109,7 +109,7 @@ export class TypedValues<Topic extends ValueTopic> extends TypedView<
    *     const { deleted } = await client.topic(tenants).deleteMany({ where: { $key: 'acme' } });
    *
    * - The node works in steps of about 1,000 rows, from the lowest rows up. Each step is a transaction, so no row is ever without its parent.
-   *   The whole is no transaction, and does not join one. After a failure some rows are gone, and the same call deletes the rest.
+   *   The whole is no transaction, and does not join one: a call within a transaction causes a process warning. After a failure some rows are gone, and the same call deletes the rest.
    * - A step takes only rows that still match, or still belong to a match. An entry that stops matching stays, without the rows that earlier
    *   steps have deleted. An entry that begins to match during the call may stay too.
    * - A row with `onDelete: 'refuse'` that would remain refuses the call before the first step. If it is written later, it ends the call there.

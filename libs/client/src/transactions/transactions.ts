@@ -106,6 +106,7 @@ export class Transactions {
   private readonly nesting: Nesting;
   private readonly company: RoundCompany;
   private readonly running = new Set<Promise<unknown>>();
+  private readonly warnedTopics = new Set<string>();
   private isClosed = false;
 
   constructor(private readonly parts: TransactionParts) {
@@ -181,6 +182,17 @@ export class Transactions {
     throw new TidelineError(
       'bad-request',
       `a transaction has read ${describeEntry(topic, Buffer.from(key))}, and ${why}: write it with tx, or with a transaction, which joins`,
+    );
+  }
+
+  /** A caller of `deleteMany` within a transaction expects the rows to stay if that transaction fails, and they do not. */
+  warnOfDeleteMany(topic: string): void {
+    if (this.nesting.current === null || this.warnedTopics.has(topic)) return;
+    this.warnedTopics.add(topic);
+    process.emitWarning(
+      `deleteMany of topic ${topic} was called within a transaction, but is no part of it: the rows are gone even if the transaction fails. ` +
+        'Find them with tx.find, and delete each with tx.delete',
+      'TidelineWarning',
     );
   }
 
