@@ -22,7 +22,7 @@ const PUBLIC_NAMES = {
       ArgumentInput AsJson AtOneMomentOptions BatchAcks BatchMemory BatchOptions Bound Brand By ByteRange ByteReader ByteWriter Call Change ChangeOf
       ClientCredentials Clock ClusterDescription CodeInfo Codec CommandResult Comparable Condition Connection ConnectionHandler Consistency
       ConsumeOptions ConsumedRecord ConsumingTransaction Decision Declared DeclaredTopic DeclaredUnique Decoded DeleteManyOptions
-      DeleteOptions DeletedMany DependentRows EntryMessage ErrorCode ErrorOptions EventOf EventSchemas EventTimeOption EventTopic EventTypeOf EventUpgrade
+      DeleteOptions DeletedMany DependentRows EmptinessAt EntryMessage ErrorCode ErrorOptions EventOf EventSchemas EventTimeOption EventTopic EventTypeOf EventUpgrade
       Expiring ExportHead ExportedEntry FailureOptions Field FieldLists FieldOf FieldValue FieldValues Fields FieldsAt FieldsOf FindOptions
       FirstOptions Fold FoldHandler FoldHandlers FoldOptions Found FoundEntryMessage Gateway GatewayAppendResponse GatewayDescription
       GatewayPool GatewayRouter GivenTopicChanges GivenTopicSettings GroupId Hello IdempotentWrite IndexFunction IndexName IndexNames

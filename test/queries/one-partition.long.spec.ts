@@ -19,7 +19,7 @@ test.each(SEEDS)(
   'random queries agree with SQLite while rows change and expire, and indexes are built (seed %i)',
   (seed) => {
     const rng = new SeededRng(seed);
-    const random = new RandomQueries((count) => randomBelow(rng, count));
+    const random = new RandomQueries((count) => randomBelow(rng, count), FIELDS);
     const { below, pick, some } = random;
     const partition = new Partition();
     const oracle = new SqliteOracle(FIELDS);

@@ -5,7 +5,11 @@ export type FieldValues = Readonly<Record<string, readonly unknown[]>>;
 
 /** Makes random queries with all operators, alternatives and orders. */
 export class RandomQueries {
-  constructor(readonly below: (count: number) => number) {}
+  /** `lists` names the fields that may hold a list, since a schema refuses `isEmpty` on the others. */
+  constructor(
+    readonly below: (count: number) => number,
+    private readonly lists: readonly string[],
+  ) {}
 
   readonly pick = <T>(all: readonly T[]): T => all[this.below(all.length)];
   readonly some = <T>(all: readonly T[], max: number): T[] =>
@@ -32,7 +36,7 @@ export class RandomQueries {
   private where(fields: FieldValues, depth: number): Record<string, never> {
     const names = Object.keys(fields);
     const chosen = depth === 0 ? this.some(names, 2) : [this.pick(names), ...this.some(names, 1)];
-    const conditions = chosen.map((field) => [field, this.condition(fields[field], false)]);
+    const conditions = chosen.map((field) => [field, this.condition(fields[field], this.lists.includes(field), false)]);
     if (depth < 2 && this.below(3 + 4 * depth) === 0)
       conditions.push(['or', Array.from({ length: 1 + this.below(3) }, () => this.where(fields, depth + 1))]);
     return Object.fromEntries(conditions) as never;
@@ -44,7 +48,7 @@ export class RandomQueries {
     return type === 'string' || type === 'number' ? values.filter((value) => typeof value === type) : [];
   }
 
-  private condition(values: readonly unknown[], isNegated: boolean, mayCompare = true): unknown {
+  private condition(values: readonly unknown[], isList: boolean, isNegated: boolean, mayCompare = true): unknown {
     const { pick, some, below } = this;
     if (below(3) === 0) return below(2) === 0 ? pick(values) : some(values, 4);
     const texts = values.filter((value) => typeof value === 'string');
@@ -53,13 +57,15 @@ export class RandomQueries {
     const text = () => Array.from(pick(texts));
     const operands = {
       all: () => some(values, 3),
+      ...(isList && { isEmpty: () => below(2) === 0 }),
       ...(values.some((value) => value !== null) && { equals: () => pick(values.filter((value) => value !== null)) }),
-      ...(!isNegated && { not: () => this.condition(values, true, !ignoresCase) }),
+      ...(!isNegated && { not: () => this.condition(values, isList, true, !ignoresCase) }),
       ...Object.fromEntries(
         bounds.length === 0 ? [] : ['gt', 'gte', 'lt', 'lte'].map((name) => [name, () => pick(bounds)]),
       ),
       ...(texts.length > 0 && {
         startsWith: () => text().slice(0, below(3)).join(''),
+        endsWith: () => text().slice(below(3)).join(''),
         contains: () => text().slice(below(2), 3).join(''),
       }),
     };

@@ -11,6 +11,8 @@ const folded = (text: string) => text.replace(/[A-ZİÉËßΣς]/g, (letter) => 
 const typeOf = (value: unknown) =>
   value === null ? null : ['boolean', 'number', 'string', 'object'].indexOf(typeof value) + 1;
 const TEXT = 3;
+/** The type of the one cell that stands for the elements of an empty list. */
+const NO_ELEMENT = 9;
 /** Texts are blobs, so that SQLite compares their bytes, also behind a NUL. */
 const storedOf = (value: unknown, ignoresCase: boolean) => {
   if (typeof value === 'string') return Buffer.from(ignoresCase ? folded(value) : value);
@@ -36,6 +38,9 @@ const conditionSql = (field: string, condition: unknown, inherited = false): Sql
         (operand as unknown[]).map((value) => testSql(['equals', value])),
         'OR',
       );
+    if (name === 'isEmpty')
+      return [operand ? `type IS ${NO_ELEMENT}` : `coalesce(type, ${NO_ELEMENT}) != ${NO_ELEMENT}`];
+    if (name === 'endsWith') return [`(type IS ${TEXT} AND hex(${column}) GLOB '*' || hex(?))`, stored];
     if (name in SIGNS) return [`(type IS ? AND ${column} ${SIGNS[name]} ?)`, typeOf(operand), stored];
     return [`(type IS ${TEXT} AND instr(${column}, ?) ${name === 'contains' ? '>= 1' : '= 1'})`, stored];
   };
@@ -86,6 +91,7 @@ export class SqliteOracle {
         this.insert.run(bytes, field, isWhole, isElement, typeOf(value), storedOf(value, false), storedOf(value, true));
       add(whole, 1, Array.isArray(whole) ? 0 : 1);
       if (Array.isArray(whole)) for (const element of whole) add(element, 0, 1);
+      if (Array.isArray(whole) && whole.length === 0) this.insert.run(bytes, field, 0, 1, NO_ELEMENT, null, null);
     }
   }
 

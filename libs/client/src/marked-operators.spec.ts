@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { queryOf, topic, type Where } from '#views';
+import { queryOf, topic, type Operators, type Where } from '#views';
 import { z } from 'zod';
 import { op, refuseUnmarked } from './marked-operators.js';
 import { TidelineClient } from './tideline-client.js';
@@ -79,4 +79,21 @@ test.each(['Marked', true, null])('connect refuses the option operators: %j', as
       message: expect.stringContaining("operators is 'marked'"),
     },
   );
+});
+
+test('the compiler takes isEmpty for any list, and endsWith for texts', () => {
+  type Row = { title: string; age: number; tags?: string[]; items: { sku: string }[] };
+  const ofText: Operators<string> = op({ endsWith: 'x' });
+  const fitting: Where<Row>[] = [
+    { title: ofText, tags: ofText },
+    { tags: op({ not: op({ isEmpty: false }) }), items: op({ isEmpty: true }) },
+    // @ts-expect-error A text is no list.
+    { title: op({ isEmpty: true }) },
+    // @ts-expect-error A number has no end.
+    { age: op({ endsWith: '2' }) },
+    // @ts-expect-error No element of the list is a text.
+    { items: 'tea' },
+  ];
+  const ofUnknownRow: Where<unknown> = { tags: op({ isEmpty: true }) };
+  for (const where of [...fitting, ofUnknownRow]) expect(() => refuseUnmarked({ where })).not.toThrow();
 });

@@ -19,7 +19,7 @@ const MARK = Symbol.for('tideline.operators');
  * the request has sent. The result is a copy. A spread keeps its mark, whereas JSON and `structuredClone` lose it.
  * @throws TidelineError `bad-request` if the argument is no object
  */
-export function op<const Given extends Operators<FieldValue | Date>>(
+export function op<const Given extends Operators<FieldValue | Date, boolean>>(
   operators: Given & { readonly [Name in Exclude<keyof Given, keyof Operators<unknown>>]: never },
 ): Given {
   if (!isPlainObject(operators)) throw wrongKind('the argument of op', operators, 'pass operators, as op({ gt: 2 })');

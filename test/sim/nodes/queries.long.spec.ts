@@ -36,7 +36,7 @@ test(
   'random queries agree with SQLite through find, tx.find and live, in topics, projections and derived views, through expiry, a split and a release that adds indexes',
   onSeededNodes(async (cluster) => {
     const { simulation } = cluster;
-    const random = new RandomQueries((count) => simulation.pick(Array.from({ length: count }, (_, n) => n)));
+    const random = new RandomQueries((count) => simulation.pick(Array.from({ length: count }, (_, n) => n)), ['tags']);
     const { pick, below, some } = random;
     const keys = LISTS.$key;
     const args = ['--snapshot-interval-ms=1000'];
@@ -144,5 +144,34 @@ test('operators are refused until the last node knows them, and plain queries go
     isUpgraded = true;
     await cluster.ready([cluster.launch('node-3', 2, [], viewsWith(BY))]);
     for (const query of newer) await untilTrue('the new level', async () => (await totalOf(query)) === 1);
+  })().finally(() => Object.defineProperty(THIS_PROGRAM, 'level', { value: level }));
+});
+
+test('isEmpty and endsWith are refused until the last node knows them, and then serve deleteMany too', async () => {
+  const { level } = THIS_PROGRAM;
+  await onSeededNodes(async (cluster) => {
+    let isUpgraded = false;
+    const isOld = () => !isUpgraded && cluster.simulation.current.name.startsWith('node-3');
+    Object.defineProperty(THIS_PROGRAM, 'level', { get: () => (isOld() ? LEVEL_OF.queryOperators : level) });
+    const nodes = await cluster.start({ views: viewsWith(BY) });
+    const client = await TidelineClient.connect({ addresses: [nodes[0].nativeAddress] });
+    const posts = client.topic(topic('posts', { value: z.any() }));
+    await posts.set('p', { author: 'ann', at: 1, tags: [] });
+    await posts.set('q', { author: 'bob', at: 1, tags: ['a'] });
+    const totalOf = (where: FindOptions['where']) => client.find('posts', { where }).then(({ total }) => total, String);
+    expect(await totalOf({ author: { contains: 'nn' } })).toBe(1);
+    const newer = [{ tags: { isEmpty: true } }, { or: [{ author: { not: { endsWith: 'nn' } } }] }];
+    const refusal = /queries with isEmpty or endsWith.*upgrade node 3/;
+    for (const where of newer) {
+      expect(await totalOf(where)).toMatch(refusal);
+      await expect(posts.deleteMany({ where })).rejects.toThrow(refusal);
+      await expect(client.transaction((tx) => tx.find('posts', { where }))).rejects.toThrow(refusal);
+    }
+    await nodes[2].stop();
+    isUpgraded = true;
+    await cluster.ready([cluster.launch('node-3', 2, [], viewsWith(BY))]);
+    for (const where of newer) await untilTrue('the new level', async () => (await totalOf(where)) === 1);
+    expect(await posts.deleteMany({ where: newer[0] })).toMatchObject({ deleted: 1 });
+    expect((await posts.find()).entries.map(({ key }) => key)).toEqual(['q']);
   })().finally(() => Object.defineProperty(THIS_PROGRAM, 'level', { value: level }));
 });

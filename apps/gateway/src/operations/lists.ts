@@ -51,7 +51,7 @@ export const listOperations = (services: ProtocolServices) => {
       body: parameters({
         where: anything(
           'The conditions on fields, as {"author": "ann", "priority": {"gt": 2}}. A list stands for any of its values, and a field that holds a list matches by any element. ' +
-            'The operators are equals, not, gt, gte, lt, lte, startsWith, contains and all, and "mode": "insensitive" ignores case. ' +
+            'The operators are equals, not, gt, gte, lt, lte, startsWith, contains, endsWith, all and isEmpty, and "mode": "insensitive" ignores case. ' +
             '`or` is a list of such objects, of which one must hold, and `$key` is the key',
         ),
         prefix: text('Only keys with this prefix'),

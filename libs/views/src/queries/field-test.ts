@@ -1,5 +1,5 @@
 import { textSearchFor } from '#kernel';
-import { foldedForm, formOf, textAbove, textBytesOf, type FieldValue } from './fields.js';
+import { EMPTY_FORM, NULL_FORM, foldedForm, formOf, textAbove, textBytesOf, type FieldValue } from './fields.js';
 import { COMPARISONS, isValueList, type CheckedCondition, type CheckedOperators } from './where.js';
 
 /** The forms from `low` to before `high`. Null stands for no upper end. */
@@ -22,6 +22,8 @@ export const commonSpanOf = (a: FormSpan, b: FormSpan): FormSpan => ({
 
 const isInSpan = (form: string, { low, high }: FormSpan): boolean => form >= low && (high === null || form < high);
 const spanOfPrefix = (prefix: string): FormSpan => ({ low: prefix, high: textAbove(prefix) });
+/** The forms of every value but null. A list is not empty if it has such an element. */
+const ELEMENT_FORMS: FormSpan = { low: textAbove(NULL_FORM)!, high: EMPTY_FORM };
 
 /** The fields of one row, or of one item of an index. */
 export interface FieldForms {
@@ -37,16 +39,16 @@ const LOOKUPS_MAX = 8;
 /**
  * The condition on one field. For a field that holds a list, its three parts ask different things:
  *
- *     values, equals, gt, gte, lt, lte, startsWith, contains     one element passes all of these
- *     all                                                        each value is an element
- *     not                                                        the negated condition does not hold
+ *     all           each value is an element
+ *     not           the negated condition does not hold
+ *     the others    one element passes all of these. For `isEmpty`, an empty list has one element with a form of its own
  */
 export class FieldTest {
   /** An element must have one of these forms; null if the condition lists no values. */
   private readonly values: ReadonlySet<string> | null = null;
   /** The bounds and the beginning that the element must have; null if there are none. */
   private readonly span: FormSpan | null = null;
-  /** Tells whether a text has the one that `contains` gives; null without that operator. */
+  /** Tells whether a text passes `contains` and `endsWith`; null without these operators. */
   private readonly contained: ((text: string) => boolean) | null = null;
   private readonly all: readonly string[];
   private readonly negated: FieldTest | null = null;
@@ -60,7 +62,7 @@ export class FieldTest {
     inheritsIgnoring = false,
   ) {
     const operators: CheckedOperators = isValueList(condition) ? {} : condition;
-    const { equals, not, startsWith, contains, all = [], mode } = operators;
+    const { equals, not, startsWith, contains, endsWith, all = [], isEmpty, mode } = operators;
     const ignoresCase = (this.ignoresCase = inheritsIgnoring || mode !== undefined);
     const form = (value: FieldValue): string => (ignoresCase ? foldedForm(formOf(value)) : formOf(value));
     // `all` with one value says no more than that value, which an index counts faster.
@@ -76,8 +78,16 @@ export class FieldTest {
     });
     // The last two bytes of a text's form are its end.
     if (startsWith !== undefined) spans.push(spanOfPrefix(form(startsWith).slice(0, -2)));
+    // As a listed value, the empty list lets an index also serve the fields behind this one.
+    if (isEmpty === true && values === null) this.values = new Set([EMPTY_FORM]);
+    else if (isEmpty !== undefined) spans.push(isEmpty ? spanOfPrefix(EMPTY_FORM) : ELEMENT_FORMS);
     if (spans.length > 0) this.span = spans.reduce(commonSpanOf);
     if (contains !== undefined) this.contained = textSearchFor(textBytesOf(form(contains))!);
+    if (endsWith !== undefined) {
+      const { contained } = this;
+      const end = textBytesOf(form(endsWith))!;
+      this.contained = (text) => text.endsWith(end) && (contained?.(text) ?? true);
+    }
     this.all = isOneOfAll ? [] : [...new Set(all.map(form))];
     if (not !== undefined) this.negated = new FieldTest(field, not, ignoresCase);
   }

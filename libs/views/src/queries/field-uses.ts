@@ -30,7 +30,7 @@ const typeOf = (value: unknown): string => {
 
 const valuesOf = (condition: CheckedCondition): unknown[] => {
   if (isValueList(condition)) return [...condition];
-  const { not = [], mode: _mode, ...operands } = condition;
+  const { not = [], mode: _mode, isEmpty: _isEmpty, ...operands } = condition;
   return [...Object.values(operands).flat(), ...valuesOf(not)];
 };
 

@@ -4,6 +4,7 @@
  *     null, or no such field   01           a number   04, then `sortableBitsOf`
  *     false                    02           a text     05, then `prefixOf`
  *     true                     03           other      06: an object, or a list as a whole. No condition has this form
+ *                                           empty      07: stands in place of the elements of an empty list
  */
 import { prefixOf, sortableBitsOf } from '#maps';
 
@@ -24,10 +25,11 @@ export interface RowReader {
   problemIn?: (row: unknown, fields: readonly string[]) => string | null;
 }
 
-const [NULL, FALSE, TRUE, NUMBER, TEXT, OTHER] = '\x01\x02\x03\x04\x05\x06';
+const [NULL, FALSE, TRUE, NUMBER, TEXT, OTHER, EMPTY] = '\x01\x02\x03\x04\x05\x06\x07';
 export const NULL_FORM = NULL;
+export const EMPTY_FORM = EMPTY;
 const NUMBER_FORM_BYTES = 9;
-const NO_ELEMENTS = [OTHER];
+const NO_ELEMENTS = [EMPTY];
 const ASCII = /^[^\x80-\xff]*$/;
 
 export const INDEXES_MAX = 16;

@@ -14,9 +14,7 @@ type FieldsAt<Path extends string, Value, Depth extends readonly 0[]> = unknown 
   : Value extends Leaf
     ? Field<Path, Wanted<Value>, false>
     : Value extends readonly (infer Element)[]
-      ? [Extract<Element, Leaf>] extends [never]
-        ? never
-        : Field<Path, Wanted<Extract<Element, Leaf>>, true>
+      ? Field<Path, Wanted<Extract<Element, Leaf>>, true>
       : Depth extends readonly [0, ...infer Rest extends 0[]]
         ? MembersOf<`${Path}.`, Value, Rest>
         : never;
@@ -35,9 +33,20 @@ type FieldsOf<Row> = unknown extends Row
 type PathOf<Fields> = Fields extends Field<infer Path extends string, unknown, boolean> ? Path : never;
 type ValueAt<Fields, Name> =
   Fields extends Field<infer Path, infer Value, boolean> ? (Name extends Path ? Value : never) : never;
+/** The operand of `isEmpty`. Only a list takes one, or a field of an unknown type. */
+type EmptinessAt<Fields, Name> =
+  Fields extends Field<infer Path, infer Value, infer IsList>
+    ? Name extends Path
+      ? IsList extends true
+        ? boolean
+        : FieldValue | Date extends Value
+          ? boolean
+          : never
+      : never
+    : never;
 type AnyOf<Value> = Value | readonly Value[];
 
-/** The name of a field that holds a text, a number, a boolean, a date or a list of those. Dots lead into nested objects. */
+/** The name of a field that holds a text, a number, a boolean, a date or a list. Dots lead into nested objects. */
 export type FieldOf<Row> = PathOf<FieldsOf<Row>>;
 
 /** The name of a field that holds one value, and no list. */
@@ -95,7 +104,7 @@ type TextIn<Value> = [Extract<Value, string>] extends [never] ? never : string;
  * comparisons and the text operators together. A comparison matches only values of its own type, and so never null. A client with
  * `operators: 'marked'` takes them only from its function `op`.
  */
-export interface Operators<Value> {
+export interface Operators<Value, Emptiness extends boolean = never> {
   /**
    * The field has this one value. Null, a list and an object are refused, so write `op({ equals: body.token })` for a value from a request: as
    * a bare `body.token`, `null` or `{ "not": "" }` would match other users' rows.
@@ -105,7 +114,7 @@ export interface Operators<Value> {
    * The field does not match this value, list or operators. Unlike in SQL, null and a missing field match `{ not: 'ann' }`; exclude them with
    * `{ not: ['ann', null] }`. A field that holds a list matches if no element does.
    */
-  readonly not?: AnyOf<Value> | Omit<Operators<Value>, 'not'>;
+  readonly not?: AnyOf<Value> | Omit<Operators<Value, Emptiness>, 'not'>;
   /** The field is greater. Texts compare by their UTF-8 bytes. */
   readonly gt?: Comparable<Value>;
   /** The field is greater or equal. */
@@ -118,13 +127,20 @@ export interface Operators<Value> {
   readonly startsWith?: TextIn<Value>;
   /** The text contains this one. No character has a special meaning. */
   readonly contains?: TextIn<Value>;
+  /** The text ends with this one. No character has a special meaning. */
+  readonly endsWith?: TextIn<Value>;
   /** The list has each of these values. An empty list of values matches every entry. */
   readonly all?: readonly Value[];
-  /** With `insensitive`, `equals`, `not`, `startsWith`, `contains` and `all` ignore case, in all scripts. Accents still count. */
+  /**
+   * With true, the field is a list without elements. With false, it has an element other than null, which may be an object. Null and a missing
+   * field match neither, so `{ not: { isEmpty: false } }` finds them together with the empty lists. For an empty text, give the value `''`.
+   */
+  readonly isEmpty?: Emptiness;
+  /** With `insensitive`, `equals`, `not`, `startsWith`, `contains`, `endsWith` and `all` ignore case, in all scripts. Accents still count. */
   readonly mode?: [TextIn<Value>] extends [never] ? never : 'default' | 'insensitive';
 }
 
-type Condition<Value> = AnyOf<Value> | Operators<Value>;
+type Condition<Value, Emptiness extends boolean = never> = AnyOf<Value> | Operators<Value, Emptiness>;
 
 /**
  * The conditions on a row's fields, which must all hold. A condition is a value, a list that stands for any of its values, or `Operators`. An
@@ -132,12 +148,12 @@ type Condition<Value> = AnyOf<Value> | Operators<Value>;
  * write an optional condition as `...(tag !== undefined && { tags: tag })`.
  *
  * `$key` is the entry's key. `or` lists alternatives, of which one must hold; with values instead of objects, it is a field of that name.
- * A query has up to 32 different fields, 100 conditions, 16 of them with `contains`, 10,000 values and 4 levels of `or`.
+ * A query has up to 32 different fields, 100 conditions, 16 of them with `contains` or `endsWith`, 10,000 values and 4 levels of `or`.
  * Its texts with `mode: 'insensitive'` have up to 2,000,000 characters together.
  */
 export type Where<Row> = {
   [Name in FieldOf<Row>]?:
-    | Condition<ValueAt<FieldsOf<Row>, Name>>
+    | Condition<ValueAt<FieldsOf<Row>, Name>, EmptinessAt<FieldsOf<Row>, Name>>
     | ('or' extends Name ? readonly Where<Row>[] : never);
 } & {
   $key?: Condition<string>;

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { Partition } from '../testing/searched-partition.js';
+import { deletionQueryOf } from '../topics/deletion-query.js';
 import type { QueryOptions } from './query-types.js';
 import { cursorAfter, findRequestOf, queryOf, usesOperators } from './query.js';
 
@@ -16,6 +17,14 @@ test.each<[unknown, string]>([
   [{ where: { at: {} } }, 'where.at needs a value, or one of the operators'],
   [{ where: { at: { mode: 'insensitive' } } }, 'where.at needs a value'],
   [{ where: { at: { in: [1] } } }, 'has no operator in; there are equals, not'],
+  [{ where: { at: { in: [1] } } }, "Give the list itself, as { state: ['open', 'new'] }"],
+  [{ where: { at: { notIn: [1] } } }, "Use the operator not, as { state: { not: ['open', 'new'] } }"],
+  [{ where: { tags: { has: 'a' } } }, "Give the element itself, as { tags: 'bug' }"],
+  [{ where: { tags: { constructor: 'a' } } }, "a nested field is written as 'tags.constructor'"],
+  [{ where: { tags: { isEmpty: 'true' } } }, 'where.tags.isEmpty is true or false'],
+  [{ where: { $key: { isEmpty: false } } }, 'where.$key.isEmpty is for lists'],
+  [{ where: { title: { endsWith: 1 } } }, 'where.title.endsWith is a text'],
+  [{ where: { or: Array.from({ length: 17 }, () => ({ a: { endsWith: 'x' } })) } }, 'at most 16 conditions with'],
   [{ where: { room: { name: 'a' } } }, "a nested field is written as 'room.name'"],
   [{ where: { at: { gt: undefined } } }, 'where.at.gt is undefined'],
   [{ where: { at: { not: undefined } } }, 'where.at.not is undefined'],
@@ -107,4 +116,29 @@ test('a small partition names the index that a query lacks', () => {
   expect(lacking({ where: { tenant: null, at: 1 } })).toEqual([['tenant', 'at']]);
   for (const served of [{}, { where: { tenant: 'a', at: 1 } }, { where: { $key: 'k', at: 1 } }, { where: { or: [] } }])
     expect(lacking(served)).toBeUndefined();
+});
+
+test.each([[[]], [[['tags']]]])('isEmpty tells an empty list from null and from objects, with the indexes %j', (by) => {
+  const partition = new Partition(by);
+  const rows = { e: [], l: ['a', 'b'], m: undefined, n: null, o: [{ sku: 1 }], p: [[]], t: [''] };
+  partition.put(Object.entries(rows).map(([key, tags]) => [key, { tags }]));
+  const keysOf = (tags: object) => partition.find({ where: { tags } }).keys.join('');
+  partition.parsed = 0;
+  expect([keysOf({ isEmpty: true }), keysOf({ isEmpty: false })]).toEqual(['e', 'lopt']);
+  expect(partition.parsed === 0).toBe(by.length > 0);
+  expect([keysOf({ not: { isEmpty: true } }), keysOf({ not: { isEmpty: false } })]).toEqual(['lmnopt', 'emn']);
+  expect([keysOf({ isEmpty: true, equals: 'a' }), keysOf({ isEmpty: false, not: 'a' })]).toEqual(['', 'opt']);
+});
+
+test('endsWith finds the end of a text, of an element or of a key', () => {
+  const partition = new Partition();
+  partition.put(Object.entries({ a: { to: 'ann@x.de' }, b: { to: ['x.de.', 'BOB@X.DE'] }, c1: { to: 1 } }));
+  const keysOf = (where: QueryOptions['where']) => partition.find({ where }).keys.join('');
+  expect(keysOf({ to: { endsWith: 'x.de' } })).toBe('a');
+  expect(keysOf({ to: { endsWith: 'x.de', contains: 'bob', mode: 'insensitive' } })).toBe('b');
+  expect([keysOf({ to: { endsWith: '1' } }), keysOf({ $key: { endsWith: '1' } })]).toEqual(['', 'c1']);
+});
+
+test('a deletion refuses an empty end, which every text has', () => {
+  expect(() => deletionQueryOf({ where: { to: { endsWith: '' } } })).toThrow('no condition that excludes an entry');
 });

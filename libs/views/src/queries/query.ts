@@ -1,6 +1,15 @@
 import { crc32 } from 'node:zlib';
 import { INDEX_FIELDS_MAX, isFieldName } from './fields.js';
-import { KEY_FIELD, checkedWhereOf, fieldValueOf, isPlainObject, isValueList, partsOfWhere, wrong } from './where.js';
+import {
+  KEY_FIELD,
+  checkedWhereOf,
+  fieldValueOf,
+  hasOperator,
+  isPlainObject,
+  isValueList,
+  partsOfWhere,
+  wrong,
+} from './where.js';
 import type { CheckedCondition, CheckedWhere } from './where.js';
 
 type OrderDirection = 'asc' | 'desc';
@@ -104,6 +113,15 @@ export const OPERATORS_FEATURE = 'queries with operators, or, several sort keys 
 export const usesOperators = ({ where, orderBy }: Query): boolean => {
   const { conditions, alternatives } = partsOfWhere(where);
   return typeof orderBy !== 'string' || alternatives !== null || conditions.some(([, each]) => !isValueList(each));
+};
+
+/** Whether a `where` has `isEmpty` or `endsWith`, which the nodes of 0.6.0 do not know. */
+export const usesIsEmptyOrEndsWith = (where: CheckedWhere): boolean => {
+  const { conditions, alternatives } = partsOfWhere(where);
+  return (
+    conditions.some(([, each]) => hasOperator(each, 'isEmpty') || hasOperator(each, 'endsWith')) ||
+    (alternatives ?? []).some(usesIsEmptyOrEndsWith)
+  );
 };
 
 /** Returns the text that continues a query after a place. Any bytes are a place, so a checksum tells a damaged cursor or one of another order. */

@@ -24,7 +24,9 @@ export interface CheckedOperators {
   readonly lte?: string | number;
   readonly startsWith?: string;
   readonly contains?: string;
+  readonly endsWith?: string;
   readonly all?: readonly FieldValue[];
+  readonly isEmpty?: boolean;
   readonly mode?: 'insensitive';
 }
 
@@ -40,7 +42,17 @@ export interface CheckedWhere {
 }
 
 export const COMPARISONS = ['gt', 'gte', 'lt', 'lte'] as const;
-const OPERATORS = ['equals', 'not', ...COMPARISONS, 'startsWith', 'contains', 'all'];
+export const TEXT_OPERATORS = ['startsWith', 'contains', 'endsWith'] as const;
+const OPERATORS = ['equals', 'not', ...COMPARISONS, ...TEXT_OPERATORS, 'all', 'isEmpty'];
+
+/** What to write in place of Prisma's operators. */
+const OWN_FORMS: ReadonlyMap<string, string> = new Map([
+  ['in', "Give the list itself, as { state: ['open', 'new'] }"],
+  ['notIn', "Use the operator not, as { state: { not: ['open', 'new'] } }"],
+  ['has', "Give the element itself, as { tags: 'bug' }"],
+  ['hasSome', "Give the list itself, as { tags: ['bug', 'ui'] }"],
+  ['hasEvery', "Use the operator all, as { tags: { all: ['bug', 'ui'] } }"],
+]);
 
 export const wrong = (parameter: string, problem: string): never => {
   throw new TidelineError('bad-request', `${parameter} ${problem}`, { details: { parameter } });
@@ -63,6 +75,10 @@ export const partsOfWhere = (
   const conditions = Object.entries(where).filter(([field]) => field !== OR || alternatives === null);
   return { conditions: conditions as [string, CheckedCondition][], alternatives };
 };
+
+/** Whether a condition has this operator, also within `not`. */
+export const hasOperator = (condition: CheckedCondition, name: keyof CheckedOperators): boolean =>
+  !isValueList(condition) && (name in condition || hasOperator(condition.not ?? [], name));
 
 /** Returns the keys that a `where` lists under `$key`, or null if it has no such list. */
 export const keysOfWhere = (where: CheckedWhere): readonly string[] | null => {
@@ -89,7 +105,7 @@ export const fieldValueOf = (given: unknown, parameter: string): FieldValue => {
 };
 
 /** Explains a wrong condition under a name that is more likely a habit from another library than a field, or returns null. */
-const misplacedText = (name: string): string | null => {
+export const misplacedText = (name: string): string | null => {
   if (name === OR) return "is a list of alternatives, as [{ author: 'ann' }, { assignee: 'ann' }]";
   if (name === 'where') return "is no field: first takes the conditions themselves, as first({ author: 'ann' })";
   return /^\$?(and|or|not)$/i.test(name)
@@ -145,7 +161,7 @@ class WhereCheck {
       if (name === 'not' && isNegated) return wrong(path, 'cannot hold another not');
       if (OPERATORS.includes(name)) return [name, this.operand(name, operand, field, `${path}.${name}`)];
       const hints = `A list means any of its values, and a nested field is written as '${field}.${name.slice(0, 64)}'`;
-      const unknown = `has no operator ${name.slice(0, 64)}; there are ${OPERATORS.join(', ')}. ${hints}`;
+      const unknown = `has no operator ${name.slice(0, 64)}; there are ${OPERATORS.join(', ')}. ${OWN_FORMS.get(name) ?? hints}`;
       return wrong(path, misplacedText(field) ?? unknown);
     });
     if (members.length === 0) wrong(path, `needs a value, or one of the operators ${OPERATORS.join(', ')}`);
@@ -167,10 +183,12 @@ class WhereCheck {
     if (name === 'not') return this.condition(given, field, path, true);
     if (name === 'all')
       return Array.isArray(given) ? this.values(given, field, path) : wrong(path, "is a list, as ['bug', 'ui']");
+    if (name === 'isEmpty' && field === KEY_FIELD) return wrong(path, 'is for lists, and a key is a text');
+    if (name === 'isEmpty') return typeof given === 'boolean' ? given : wrong(path, 'is true or false');
     const value = Array.isArray(given) ? null : this.values(given, field, path)[0];
     if (name === 'equals') return value ?? wrong(path, 'is one value, and neither null nor a list');
-    if (name === 'contains') this.use('searches', 1, 'conditions with contains');
-    if (name === 'contains' || name === 'startsWith')
+    if (name === 'contains' || name === 'endsWith') this.use('searches', 1, 'conditions with contains or endsWith');
+    if (TEXT_OPERATORS.some((each) => each === name))
       return typeof given === 'string' ? given : wrong(path, 'is a text');
     return value === null || typeof value === 'boolean' ? wrong(path, 'is a text, a number or a date') : value;
   }

@@ -1,5 +1,5 @@
 import { queryOf, type Query } from '../queries/query.js';
-import { isPlainObject, isValueList, partsOfWhere, wrong } from '../queries/where.js';
+import { TEXT_OPERATORS, isPlainObject, isValueList, partsOfWhere, wrong } from '../queries/where.js';
 import type { CheckedCondition, CheckedWhere } from '../queries/where.js';
 
 /** Returns the condition that a row names one of these parents. A field may hold a key as a number. */
@@ -16,7 +16,7 @@ const isEmptyCondition = (condition: CheckedCondition): boolean =>
     ([name, operand]) =>
       name === 'mode' ||
       (Array.isArray(operand) && operand.length === 0) ||
-      (operand === '' && ['startsWith', 'contains', 'gte'].includes(name)),
+      (operand === '' && [...TEXT_OPERATORS, 'gte'].includes(name)),
   );
 
 const isEmptyWhere = (where: CheckedWhere): boolean => {

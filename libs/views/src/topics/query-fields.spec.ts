@@ -22,6 +22,7 @@ test.each([
   { where: { start: new Date(5) }, orderBy: 'start', from: '2029-01-01T22:00:00.000Z' },
   { where: { size: { gt: 1, not: null }, or: [{ tags: { all: ['a'] } }, { or: [] }] }, orderBy: ['size', 'start'] },
   { where: { state: { not: ['open', null] }, or: [{ state: { not: 'OPEN', mode: 'insensitive' } }] } },
+  { where: { tags: { isEmpty: true }, items: { isEmpty: false }, code: { isEmpty: true }, state: { endsWith: 'n' } } },
 ])('a query that may match passes (%#)', (query) => {
   expect(check(booking, query)).not.toThrow();
 });
@@ -42,6 +43,11 @@ test.each<[object, string]>([
   [{ where: { start: { lt: '2029-01-01' } } }, 'in the form 2029-01-01T00:00:00.000Z'],
   [{ where: { 'items.sku': 'tea' } }, 'lies within the list items'],
   [{ where: { state: { not: ['open', 'clsoed'] } } }, 'its values are open, closed'],
+  [{ where: { size: { endsWith: '4' } } }, 'has the type integer or null, and not string'],
+  [{ where: { 'room.name': { isEmpty: true } } }, "is no list, which isEmpty needs: an empty text is found by ''"],
+  [{ where: { size: { not: { isEmpty: false } } } }, 'is no list'],
+  [{ where: { OR: [] } }, 'where.OR is no operator: all conditions of one object must hold, alternatives go into'],
+  [{ where: { or: [{ AND: [] }] } }, 'where.or[0].AND is no operator'],
 ])('a query that cannot match is refused with the reason (%#)', (query, problem) => {
   expect(check(booking, query)).toThrow(problem);
 });

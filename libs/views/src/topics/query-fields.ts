@@ -1,9 +1,18 @@
 import { TidelineError } from '#kernel';
 import type { FieldValue } from '../queries/fields.js';
 import type { Query } from '../queries/query.js';
-import { COMPARISONS, KEY_FIELD, isValueList, partsOfWhere } from '../queries/where.js';
+import {
+  COMPARISONS,
+  KEY_FIELD,
+  TEXT_OPERATORS,
+  hasOperator,
+  isValueList,
+  misplacedText,
+  partsOfWhere,
+  wrong,
+} from '../queries/where.js';
 import type { CheckedCondition, CheckedOperators, CheckedWhere } from '../queries/where.js';
-import { choicesAt, choicesOf, outputSchemaOf, type OutputSchema } from './schema-fields.js';
+import { choicesAt, choicesOf, outputSchemaOf, wholeChoicesAt, type OutputSchema } from './schema-fields.js';
 import type { Schema } from './schema.js';
 
 /* The compiler sees no query from REST or JavaScript, nor a field in a spread. Such a mistake would silently match nothing. */
@@ -27,7 +36,7 @@ const problemOf = (choices: readonly OutputSchema[], values: readonly FieldValue
 
 /** These operators take a whole value, and the others a part of a text. */
 const WHOLE_OPERATORS = ['equals', ...COMPARISONS] as const;
-const OPERATORS = [...WHOLE_OPERATORS, 'startsWith', 'contains'] as const;
+const OPERATORS = [...WHOLE_OPERATORS, ...TEXT_OPERATORS] as const;
 
 /** Returns the lists of values of which at least one must have the field's type. */
 const operandsOf = (
@@ -56,12 +65,20 @@ const formProblem = (choices: readonly OutputSchema[], condition: CheckedConditi
   const { 'x-form': form, examples = [] } = choices.find((each) => each['x-form'] !== undefined) ?? {};
   if (form === undefined) return null;
   const pattern = new RegExp(form, 'su');
-  const wrong = operandsOf(condition, WHOLE_OPERATORS)
+  const misfit = operandsOf(condition, WHOLE_OPERATORS)
     .flat()
     .find((value) => typeof value === 'string' && !pattern.test(value));
-  return wrong === undefined
+  return misfit === undefined
     ? null
-    : `has texts such as ${JSON.stringify(examples[0])}, so give one of that form, and not ${JSON.stringify(wrong).slice(0, 64)}`;
+    : `has texts such as ${JSON.stringify(examples[0])}, so give one of that form, and not ${JSON.stringify(misfit).slice(0, 64)}`;
+};
+
+const emptinessProblem = (schema: OutputSchema, field: string, condition: CheckedCondition): string | null => {
+  const mayBeList = ({ type, isDate }: OutputSchema): boolean =>
+    type === 'array' || (typeof type !== 'string' && !isDate);
+  return !hasOperator(condition, 'isEmpty') || wholeChoicesAt(schema, field).some(mayBeList)
+    ? null
+    : "is no list, which isEmpty needs: an empty text is found by '', and a missing value by null";
 };
 
 const unknownFieldProblem = (schema: OutputSchema, field: string): string => {
@@ -87,10 +104,13 @@ export const checkFields = (
   const check = (parameter: string, field: string, condition: CheckedCondition): void => {
     if (field === KEY_FIELD) return;
     const choices = choicesAt(schema, field);
+    const misplaced = choices.length === 0 && parameter.startsWith('where.') ? misplacedText(field) : null;
+    if (misplaced !== null) wrong(parameter, misplaced);
     const problem = [
       choices.length === 0 ? unknownFieldProblem(schema, field) : null,
       ...operandsOf(condition).map((values) => problemOf(choices, values)),
       formProblem(choices, condition),
+      emptinessProblem(schema, field, condition),
       isValueList(condition) || condition.mode !== undefined ? null : excludedProblem(choices, condition),
     ].find((each) => each !== null);
     if (problem !== undefined)

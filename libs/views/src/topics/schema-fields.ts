@@ -9,6 +9,7 @@ interface ZodPart {
 export interface OutputSchema {
   readonly type?: unknown;
   readonly properties?: Readonly<Record<string, OutputSchema>>;
+  readonly required?: readonly string[];
   readonly additionalProperties?: unknown;
   readonly items?: OutputSchema | OutputSchema[] | boolean;
   readonly anyOf?: readonly OutputSchema[];
@@ -45,12 +46,16 @@ export const choicesOf = (schema: OutputSchema): OutputSchema[] =>
     return typeof member.items !== 'object' || Array.isArray(member.items) ? [ANYTHING] : choicesOf(member.items);
   });
 
-/** Returns the forms of a field, as `fieldIn` finds it, and so not within a list. There are none if no value has the field. */
-export const choicesAt = (schema: OutputSchema, field: string): OutputSchema[] =>
+/** Returns the forms of a field's whole value, as `fieldIn` finds it, and so not within a list. There are none if no value has the field. */
+export const wholeChoicesAt = (schema: OutputSchema, field: string): OutputSchema[] =>
   membersOfUnion(schema).flatMap(({ type, properties = {}, additionalProperties, isDate }) => {
-    if (Object.hasOwn(properties, field)) return choicesOf(properties[field]);
+    if (Object.hasOwn(properties, field)) return membersOfUnion(properties[field]);
     const [name] = field.split('.', 1);
-    if (Object.hasOwn(properties, name)) return choicesAt(properties[name], field.slice(name.length + 1));
+    if (Object.hasOwn(properties, name)) return wholeChoicesAt(properties[name], field.slice(name.length + 1));
     const isOpen = type === 'object' ? additionalProperties !== false : typeof type !== 'string' && !isDate;
     return isOpen ? [ANYTHING] : [];
   });
+
+/** Returns the forms of a field, with the elements in place of a list. */
+export const choicesAt = (schema: OutputSchema, field: string): OutputSchema[] =>
+  wholeChoicesAt(schema, field).flatMap(choicesOf);

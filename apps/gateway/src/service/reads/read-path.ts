@@ -44,6 +44,7 @@ import {
   OPERATORS_FEATURE,
   checkFields,
   keysOfWhere,
+  usesIsEmptyOrEndsWith,
   usesOperators,
   type ArchivePage,
   type ArchiveRequest,
@@ -406,6 +407,8 @@ export class ReadPath {
     if (request.selection.kind === 'find') {
       this.parts.level.assert(LEVEL_OF.queries, 'find');
       if (usesOperators(request.selection.query)) this.parts.level.assert(LEVEL_OF.queryOperators, OPERATORS_FEATURE);
+      if (usesIsEmptyOrEndsWith(request.selection.query.where))
+        this.parts.level.assert(LEVEL_OF.isEmptyAndEndsWith, 'queries with isEmpty or endsWith');
       // A constraint asks for any parent's key, also one that the field cannot hold.
       if (user !== SYSTEM_USER) checkFields(this.parts.declared?.byName.get(viewName), request.selection.query);
       // A constraint brings its own index, so no developer should be told to add one.
