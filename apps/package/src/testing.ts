@@ -50,7 +50,8 @@ export interface TestNodeOptions {
   readonly operators?: TidelineClientOptions['operators'];
   /**
    * Gets the warnings about queries, each once: no index serves a query, the rows of a view without a schema lack its field, or
-   * a topic's `by`, `unique` or `belongsTo` names a field that its schema lacks. By default they go to `console.warn`. To fail a test run on them, collect them, and expect none at its end.
+   * a topic's `by`, `unique` or `belongsTo` names a field that its schema lacks, or a constraint names a list. By default they go to `console.warn`.
+   * To fail a test run on them, collect them, and expect none at its end.
    */
   readonly onQueryWarning?: (text: string) => void;
 }

@@ -80,3 +80,21 @@ test("onDelete 'null' needs a field that takes null, or an upgrade that replaces
   expect(findingsOf(value, { belongsTo, upgrade: (stored: object) => stored })).toEqual(wrong);
   expect(findingsOf(value, { belongsTo, upgrade: ({ by }: { by?: string }) => ({ by: by ?? undefined }) })).toEqual([]);
 });
+
+test('a constraint on a list is wrong, and only a warning if a row can do without the list', () => {
+  const list = z.array(z.string());
+  const fields = { tags: list, maybe: list.optional(), orNull: list.nullable(), either: z.union([list, z.string()]) };
+  const row = z.object({ ...fields, inner: z.object({ tags: list }).optional() });
+  expect(findingsOf(row, { unique: ['tags'], belongsTo: { tags: 'issues' }, by: [['tags']] })).toEqual([
+    expect.stringMatching(/^is wrong: unique names the list tags, .* every write of a value is refused/),
+    expect.stringMatching(/^is wrong: belongsTo names the list tags, /),
+  ]);
+  expect(findingsOf(row, { unique: ['maybe', 'orNull', 'either', 'inner.tags'] })).toEqual(
+    ['maybe', 'orNull', 'inner.tags'].map((field) =>
+      expect.stringMatching(
+        `^refuses writes: unique names the list ${field}, .* a value that has this list is refused`,
+      ),
+    ),
+  );
+  expect(findingsOf(row, { unique: ['tags'], postgres: { table: 'issues' } })).toEqual([]);
+});

@@ -6,6 +6,7 @@ import {
   misfitsOf,
   referencesOf,
   unknownFieldProblems,
+  listFieldProblems,
   upgraded,
   type DeclaredTopic,
   type Reference,
@@ -15,7 +16,7 @@ import {
 /** Something in a topic's declaration that the dry run points out. Only `is wrong` fails the dry run. */
 export interface DeclarationFinding {
   readonly topic: string;
-  readonly action: 'is wrong' | 'deletes rows' | 'breaks old instances' | 'not compared';
+  readonly action: 'is wrong' | 'refuses writes' | 'deletes rows' | 'breaks old instances' | 'not compared';
   readonly note: string;
 }
 
@@ -55,8 +56,13 @@ const findingOfReference = (declared: ValueTopic, reference: Reference): Declara
 export const tryDeclaration = (declared: DeclaredTopic): DeclarationFinding[] => {
   if (declared.kind !== 'values') return [];
   const references = followsPostgres(declared) ? [] : referencesOf(declared);
+  // An application that leaves such a list out of its values works.
+  const harmless = listFieldProblems(declared).flatMap(({ note, refusesAll }) => (refusesAll ? [] : note));
   return [
-    ...unknownFieldProblems(declared).map((note) => ({ topic: declared.name, action: 'is wrong', note }) as const),
+    ...unknownFieldProblems(declared).map(
+      (note) =>
+        ({ topic: declared.name, action: harmless.includes(note) ? 'refuses writes' : 'is wrong', note }) as const,
+    ),
     ...references.flatMap((reference) => findingOfReference(declared, reference)),
   ];
 };

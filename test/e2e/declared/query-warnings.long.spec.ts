@@ -93,3 +93,16 @@ test('a field that only another partition has, or that is asked to be null, caus
   await client.find('open', { where: { size: 1, at: new Date(0), deletedAt: null } });
   expect(taken()).toEqual([expect.stringContaining('no index serves')]);
 });
+
+test('a node with a constraint on a list warns of it, and still serves reads and other topics', async () => {
+  const lots = topic('lots', { value: z.object({ tags: z.array(z.string()) }), unique: ['tags' as never] });
+  const other = await startTestNode({ views: [lots], onQueryWarning: (text) => warnings.push(text) });
+  try {
+    await other.client.set('default', 'k', 'v');
+    expect((await other.client.topic(lots).find()).total).toBe(0);
+    await expect(other.client.topic(lots).set('k', { tags: [] })).rejects.toMatchObject({ code: 'invalid-value' });
+    expect(taken()).toEqual([expect.stringContaining('topic lots: unique names the list tags')]);
+  } finally {
+    await other.stop();
+  }
+});

@@ -1,5 +1,6 @@
 import { KEY_FIELD, checkedWhereOf, partsOfWhere, type CheckedWhere } from '../queries/where.js';
-import { choicesAt, choicesOf, outputSchemaOf, type OutputSchema } from './schema-fields.js';
+import { followsPostgres } from './followed-topics.js';
+import { choicesAt, choicesOf, outputSchemaOf, wholeChoicesAt, type OutputSchema } from './schema-fields.js';
 import type { Schema } from './schema.js';
 import type { DeclaredTopic } from './topic.js';
 import { uniquesOf } from './unique.js';
@@ -47,11 +48,46 @@ const fieldsOfWhere = (where: CheckedWhere): string[] => {
   return [...conditions.map(([field]) => field), ...(alternatives ?? []).flatMap(fieldsOfWhere)];
 };
 
+export interface ListFieldProblem {
+  readonly note: string;
+  /** Whether the schema demands the list, so that no value can be written. */
+  readonly refusesAll: boolean;
+}
+
+const demandsList = ({ required = [], properties = {} }: OutputSchema, field: string): boolean => {
+  if (required.includes(field)) return properties[field]?.type === 'array';
+  const [name] = field.split('.', 1);
+  return required.includes(name) && demandsList(properties[name] ?? {}, field.slice(name.length + 1));
+};
+
+/**
+ * Describes each field of `unique` or `belongsTo` that can hold nothing but a list, which no constraint compares. `topic` does not refuse
+ * those, because nodes of 0.5.0 and 0.6.0 start with them and serve all reads and all other topics. PostgreSQL judges a followed topic.
+ */
+export const listFieldProblems = (declared: DeclaredTopic): ListFieldProblem[] => {
+  if (declared.kind !== 'values' || followsPostgres(declared)) return [];
+  const named = { unique: declared.unique?.flat() ?? [], belongsTo: Object.keys(declared.belongsTo ?? {}) };
+  const schema = describedFieldsOf(declared.value);
+  const isList = (field: string): boolean => {
+    const choices = wholeChoicesAt(schema, field).filter(({ type }) => type !== 'null');
+    return choices.length > 0 && choices.every(({ type }) => type === 'array');
+  };
+  return Object.entries(named).flatMap(([option, fields]) =>
+    [...new Set(fields)].filter(isList).map((field) => {
+      const refusesAll = demandsList(schema, field);
+      const refused = refusesAll ? 'every write of a value' : 'a value that has this list';
+      const note = `${option} names the list ${field}, but a constraint compares single values, so ${refused} is refused. Make each element a row of another topic, and declare the constraint there`;
+      return { note, refusesAll };
+    }),
+  );
+};
+
 const found = new WeakMap<DeclaredTopic, readonly string[]>();
 
 /**
  * Describes each field of `unique`, `belongsTo` or `by` that no value of the schema has, as in `unique: ['emial']`. The compiler finds those,
- * but nodes load declarations without checking their types. Release 0.5.0 has accepted them, so they do not stop a node.
+ * but nodes load declarations without checking their types. Release 0.5.0 has accepted them, so they do not stop a node. The notes of
+ * `listFieldProblems` follow, so that nodes warn of those too.
  */
 export const unknownFieldProblems = (declared: DeclaredTopic): readonly string[] => {
   if (declared.kind !== 'values') return [];
@@ -74,6 +110,7 @@ export const unknownFieldProblems = (declared: DeclaredTopic): readonly string[]
           `${option} names the field ${field}, which the schema lacks, so it does not work as declared. The schema has ${known.slice(0, FIELDS_SHOWN).join(', ') || 'no fields'}`,
       ),
   );
+  problems.push(...listFieldProblems(declared).map(({ note }) => note));
   found.set(declared, problems);
   return problems;
 };
