@@ -78,3 +78,17 @@ test('the code of a query marks its operators, also in alternatives, and is JSON
     '{"where":{"qty":op({"gt":2}),"or":[{"a":["x"]},{"b":op({"not":["y"]})}]},"nulls":"last"}',
   );
 });
+
+test.each([
+  ['at<2027-01-05 day<2027-01-05', { at: { lt: '2027-01-05T00:00:00.000Z' }, day: { lt: '2027-01-05' } }],
+  ['in.at=2027-01-05T01:00+01:00', { 'in.at': ['2027-01-05T00:00:00.000Z'] }],
+  ['at<2027-02-31', { at: { lt: '2027-02-31' } }],
+  ['at<2027-13-01', { at: { lt: '2027-13-01' } }],
+  ['at<2027-01-05T25:00Z', { at: { lt: '2027-01-05T25:00Z' } }],
+  ['at<2027-01-05T09:00', { at: { lt: '2027-01-05T09:00' } }],
+  ['at^=2027-01-05', { at: { startsWith: '2027-01-05' } }],
+])('only a certain moment in a field of dates gets its full form: %s', (conditions, where) => {
+  const at = { anyOf: [{ 'x-text': 'instant' }, { type: 'null' }] };
+  const schema = { properties: { at, day: { type: 'string' }, in: { properties: { at } } } };
+  expect(findQueryOf(conditions, '', BY_KEY, schema)).toEqual({ where });
+});

@@ -1,4 +1,5 @@
 import { pathOf, termsOf, type Condition, type Term } from './filter';
+import { isDateAt, type JsonSchema } from './json-schema';
 
 type Operators = Readonly<Record<string, unknown>>;
 export type Where = Readonly<Record<string, readonly unknown[] | Operators>>;
@@ -24,6 +25,8 @@ const BOUNDS: Readonly<Record<string, string>> = { '>': 'gt', '>=': 'gte', '<': 
 /** A number of which a double holds every digit. */
 const NUMBER = /^-?(0|[1-9]\d{0,14})(\.\d+)?$/;
 const KEYWORD = /^(true|false|null)$/;
+/** A day, or a time with its zone. */
+const MOMENT = /^(\d{4}-\d\d-\d\d)(T.+(Z|[+-]\d\d:\d\d))?$/;
 
 const fieldOf = ({ field }: Condition): string => pathOf(field).join('.');
 const isNumber = ({ wanted, isQuoted }: Condition): boolean => !isQuoted && NUMBER.test(wanted);
@@ -91,9 +94,24 @@ const isBeyondFind = (condition: Condition): boolean => {
     : isBound(condition) && isLongNumber;
 };
 
+/** For a field of dates, `find` takes only the text of `toJSON`. A day stands for its midnight in UTC, as it does in a stored value. */
+const withFullDate = (condition: Condition, schema: JsonSchema): Condition => {
+  const day = MOMENT.exec(condition.wanted)?.[1];
+  // `Date` would take the 31st of February for a day in March.
+  const isDay = day !== undefined && new Date(day).toJSON()?.startsWith(day);
+  if (!isDay || !(isBound(condition) || isEquality(condition)) || !isDateAt(schema, pathOf(condition.field)))
+    return condition;
+  return { ...condition, wanted: new Date(condition.wanted).toJSON() ?? condition.wanted };
+};
+
 /** Returns the query for a filter line's conditions in an order, or null if `find` cannot express the conditions. */
-export const findQueryOf = (conditions: string | null, prefix: string, ordering: Ordering): FindQuery | null => {
-  const terms = termsOf(conditions);
+export const findQueryOf = (
+  conditions: string | null,
+  prefix: string,
+  ordering: Ordering,
+  schema: JsonSchema = {},
+): FindQuery | null => {
+  const terms = termsOf(conditions).map((term) => term.map((condition) => withFullDate(condition, schema)));
   const where = terms.flat().some(isBeyondFind) ? null : whereOf(terms);
   const order = { orderBy: ordering.keys, ...(ordering.hasNullsLast && { nulls: 'last' as const }) };
   return where && { where, ...(prefix && { prefix }), ...(ordering.keys.length > 0 && order) };

@@ -26,6 +26,8 @@ export interface JsonSchema {
   readonly multipleOf?: number;
   readonly minItems?: number;
   readonly maxItems?: number;
+  /** The node adds this keyword. It is `instant` where readers get a `Date`. */
+  readonly 'x-text'?: string;
   readonly definitions?: Readonly<Record<string, JsonSchema>>;
 }
 
@@ -156,3 +158,13 @@ const names = (part: Part, prefix: string, depth: number): string[] =>
 
 /** Returns the names of an object's fields, down to a depth. */
 export const declaredFields = (schema: JsonSchema, depth: number): string[] => names(rootOf(schema), '', depth);
+
+const isDateIn = (part: Part, path: readonly string[]): boolean => {
+  if (path.length === 0 && part.schema['x-text'] === 'instant') return true;
+  const member = membersOf(part).find(({ name }) => name === path[0]);
+  if (member !== undefined) return isDateIn(member.part, path.slice(1));
+  return (alternativesOf(part) ?? itemsOf(part)).some((each) => isDateIn(each, path));
+};
+
+/** Whether readers get a `Date` in this field, or a list of those. */
+export const isDateAt = (schema: JsonSchema, path: readonly string[]): boolean => isDateIn(rootOf(schema), path);

@@ -29,10 +29,11 @@ const comments = topic('comments', {
   value: z.object({ issue: z.string(), replyTo: z.string().optional() }),
   belongsTo: { issue: issues, replyTo: 'comments' },
 });
+const lots = topic('lots', { value: z.object({ endsAt: z.coerce.date().nullable(), day: z.string() }) });
 const perTenant = table(issues)
   .groupBy(({ tenant }) => ({ tenant }))
   .aggregate({ issues: count() })
   .view({ name: 'per-tenant', version: 1 });
 
 // This program is the node behind relations.long.spec.ts.
-await startStandalone(process.argv.slice(2), { views: [comments, perTenant] });
+await startStandalone(process.argv.slice(2), { views: [comments, lots, perTenant] });

@@ -64,6 +64,28 @@ withBrowser("the console's lists and relations", () => {
     }
   });
 
+  test('sends a day or a time for a date field to find, and leaves a text field its text', async () => {
+    await append('lots', {
+      early: { endsAt: '2027-01-04T23:00:00Z', day: '2027-01-04' },
+      late: { endsAt: '2027-01-05T09:00:00Z', day: '2027-01-05' },
+      open: { endsAt: null, day: '2027-01-06' },
+    });
+    const page = await console.open('#/views/lots?q=endsAt<2027-01-05');
+    await expectKeys(page, 'early');
+    expect(await page.locator('main').textContent()).toContain('1 of 3 entries');
+    await filterBy(page, 'day>=2027-01-05');
+    await page.getByText('2 of 3 entries').waitFor();
+    await filterBy(page, 'endsAt>2027-01-05T00:30+01:00');
+    await page.getByText('1 of 3 entries').waitFor();
+    await expectKeys(page, 'late');
+  });
+
+  test('offers no line for commands on an entry of a declared topic', async () => {
+    const page = await console.open(`#/views/users?key=${inUrl('bob')}`);
+    await page.getByRole('button', { name: 'Edit' }).waitFor();
+    expect(await page.getByLabel('Command').count()).toBe(0);
+  });
+
   test('orders by two fields with nulls last, and keeps that in the address', async () => {
     const page = await console.open('#/views/issues');
     await page.getByLabel('Order').selectOption('priority, greatest first');
@@ -138,9 +160,12 @@ withBrowser("the console's lists and relations", () => {
     const page = await console.open('#/flow');
     const issues = page.locator('.picture .box', { has: page.getByRole('link', { name: 'topic issues' }) });
     expect(await issues.textContent()).toContain(
-      'To derived view per-tenant. Belongs to topic tenants (tenant), topic users (author, assignee). Parent of topic comments (issue).',
+      'To derived view per-tenant. Belongs to topic tenants (tenant, onDelete: delete), topic users (assignee, onDelete: null), topic users (author, onDelete: refuse). Parent of topic comments (issue, onDelete: delete).',
     );
-    expect(await page.locator('.picture path.belongsTo').count()).toBe(4);
+    expect(await page.locator('.picture path.belongsTo').count()).toBe(5);
+    expect(await page.locator('.picture .label.belongsTo').allTextContents()).toEqual(
+      expect.arrayContaining(['tenant\nonDelete: delete', 'assignee\nonDelete: null', 'author\nonDelete: refuse']),
+    );
     expect(await page.locator('.picture path:not(.belongsTo)').count()).toBe(1);
   });
 
@@ -162,6 +187,9 @@ withBrowser("the console's lists and relations", () => {
     };
     await page.getByRole('button', { name: 'Delete', exact: true }).click();
     await answer('Cancel');
+    // The page offers commands for a parent only if it could not learn that the topic is declared.
+    await page.route('**/schemas', (route) => route.fulfill({ status: 503, json: {} }), { times: 1 });
+    await page.reload();
     await page.getByLabel('Command').fill('GETDEL');
     await page.keyboard.press('Enter');
     await answer('Close');

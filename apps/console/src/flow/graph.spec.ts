@@ -238,6 +238,18 @@ test('a relation joins two topics once, and a filter follows it only from the to
   expect(arrowsOf(around(related, 'users'))).toEqual(['topic users > topic issues (belongsTo)']);
 });
 
+test('fields with different kinds of onDelete have their own lines, unless PostgreSQL decides', () => {
+  const kinds = ['refuse', 'null', 'refuse'] as const;
+  const belongsTo = kinds.map((onDelete, i) => ({ field: `f${i}`, topic: 'users', onDelete }));
+  const linesOf = (more: object) =>
+    graph({
+      topics: [topic('users'), topic('issues')],
+      views: [view('issues', 'issues', { constraints: { unique: [], belongsTo, referencedBy: [], ...more } })],
+    }).arrows.map(({ onDelete, fields }) => `${onDelete}: ${fields?.join()}`);
+  expect(linesOf({}).sort()).toEqual(['null: f1', 'refuse: f0,f2']);
+  expect(linesOf({ isFollowed: true })).toEqual(['undefined: f0,f1,f2']);
+});
+
 test('the layout places any graph without overlap, also with circles, parallel arrows and odd names', async () => {
   const NAMES = ['__proto__', 'constructor', '\u0001', '', '1', 'a', 'b', 'c', 'd', 'e'];
   const size = { width: 172, height: 70 };

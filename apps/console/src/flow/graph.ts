@@ -1,4 +1,4 @@
-import type { Cluster, GroupSummary, Intake, Outlet, Topic, View } from '#api';
+import type { Cluster, GroupSummary, Intake, Outlet, Topic, View, OnDelete } from '#api';
 import { byTopic, groupLagOf, type Lag } from '../group-progress';
 import { sourceName } from '../intake-texts';
 import { STREAM_PREFIX } from '../stream-texts';
@@ -37,6 +37,8 @@ export interface Arrow {
   readonly label: 'expiredTo' | 'publishTo' | 'lateTo' | 'lookup' | 'belongsTo' | null;
   /** The fields of `belongsTo`. */
   readonly fields?: readonly string[];
+  /** What a parent's deletion does to the rows that name it in these fields. It is absent if PostgreSQL decides that. */
+  readonly onDelete?: OnDelete;
   /** The keys whose changes `publishTo` has not appended yet. */
   readonly lag?: number;
 }
@@ -141,20 +143,26 @@ const arrowsOfView = ({ view, topic, derived, stream }: View, tableId: (name: st
   return arrows;
 };
 
-/** A topic has one line to each of its parents, however many of its fields name that parent. */
+/** A topic has one line to a parent for each kind of `onDelete`, however many of its fields name that parent. */
 const relationsOf = ({ topic, constraints }: View): Arrow[] => {
-  const { belongsTo = [] } = constraints ?? {};
-  return [...new Set(belongsTo.flatMap((relation) => relation.topic ?? []))].map((parent) => ({
-    from: topicId(parent),
-    to: topicId(topic),
-    label: 'belongsTo',
-    fields: belongsTo.filter((relation) => relation.topic === parent).map(({ field }) => field),
-  }));
+  const lines = new Map<string, Arrow>();
+  for (const { field, topic: parent, onDelete } of constraints?.belongsTo ?? []) {
+    if (parent === null) continue;
+    const line: Arrow = {
+      from: topicId(parent),
+      to: topicId(topic),
+      label: 'belongsTo',
+      ...(!constraints?.isFollowed && { onDelete }),
+    };
+    const id = arrowId(line);
+    lines.set(id, { ...line, fields: [...(lines.get(id)?.fields ?? []), field] });
+  }
+  return [...lines.values()];
 };
 
 export const isRelation = ({ label }: Arrow): boolean => label === 'belongsTo';
 
-export const arrowId = ({ from, to, label }: Arrow): string => JSON.stringify([from, to, label]);
+export const arrowId = ({ from, to, label, onDelete }: Arrow): string => JSON.stringify([from, to, label, onDelete]);
 
 const sortedBy = <T>(items: readonly T[], keyOf: (item: T) => string): T[] =>
   [...new Map(items.map((item) => [keyOf(item), item]))].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, item]) => item);

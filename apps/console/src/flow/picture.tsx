@@ -18,8 +18,12 @@ export const elementIdOf = (id: string): string => `box-${encodeURIComponent(id)
 
 const placed = ({ x, y }: Point): Record<string, string> => ({ left: `${x}px`, top: `${y}px` });
 
-const arrowText = ({ label, lag, fields }: Arrow): string =>
-  fields?.join(', ') ?? `${label}${lag === undefined ? '' : `, lag ${countText(lag)}`}`;
+/** Returns the lines of a relation's label, or undefined for an arrow of data. */
+const relationLines = ({ fields, onDelete }: Arrow): string[] | undefined =>
+  fields && [fields.join(', '), onDelete ? `onDelete: ${onDelete}` : 'in PostgreSQL'];
+
+const arrowText = (arrow: Arrow): string =>
+  relationLines(arrow)?.join(', ') ?? `${arrow.label}${arrow.lag === undefined ? '' : `, lag ${countText(arrow.lag)}`}`;
 
 /** Says in words what the arrows of each box show, by the id of the box. */
 const neighbourTexts = ({ boxes, arrows }: Graph): Map<string, string> => {
@@ -143,8 +147,7 @@ export const Picture = ({ of: graph, rateOf, room }: { of: Graph; rateOf: RateOf
               aria-hidden="true"
               style={placed(middle)}
             >
-              {arrow.label}
-              {arrow.fields && `\n${arrow.fields.join(', ')}`}
+              {relationLines(arrow)?.join('\n') ?? arrow.label}
               {arrow.lag !== undefined && `\nlag ${figureText(arrow.lag)}`}
             </span>
           )

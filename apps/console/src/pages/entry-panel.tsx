@@ -264,7 +264,8 @@ export const EntryPanel = ({
       {!isLive && check.notice}
       {deletion.notice}
       {write.outcome}
-      {isWritable && takesValues && !editing && at === null && (
+      {/* A declared topic refuses the commands of data types, since it cannot check their results. */}
+      {isWritable && schemas?.length === 0 && !editing && at === null && (
         <CommandForm view={view} entryKey={entryKey} onChange={done} />
       )}
       {isMap && <HistoryList view={view} entryKey={entryKey} at={at} changed={changed} />}

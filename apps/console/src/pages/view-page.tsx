@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useMemo, useRef, useState } from 'preact/hooks';
-import type { View } from '#api';
+import type { TopicSchema, View } from '#api';
 import { keyOfText } from '../bytes';
 import { isBound, problems, views } from '../cluster-state';
 import { scanCommands } from '../commands';
@@ -39,7 +39,15 @@ const countsText = (total: number | null, count: number, isWithheld: boolean): s
 };
 
 /** `view` is undefined if the list of views lacks it or cannot be read. */
-const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.Element => {
+const Entries = ({
+  name,
+  view,
+  schemas,
+}: {
+  name: string;
+  view: View | undefined;
+  schemas: readonly TopicSchema[];
+}): JSX.Element => {
   const { query } = route.value;
   const kind = view ? kindOf(view) : 'map';
   const [prefix, line, open] = [query.get('prefix') ?? '', query.get('q') ?? '', query.get('key')];
@@ -48,7 +56,10 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
   const { where, contains, ...ofRecords } = parseFilter(line);
   const ordering = orderingOf(query);
   const isOrdered = ordering.keys.length > 0;
-  const find = byIndex === null && contains === null && at === null ? findQueryOf(where, prefix, ordering) : null;
+  const find =
+    byIndex === null && contains === null && at === null
+      ? findQueryOf(where, prefix, ordering, schemas[0]?.jsonSchema ?? {})
+      : null;
   const search: EntryQuery = { ...(byIndex ?? { prefix: prefix || null }), where, contains, valuesAt: at };
   const hasOrders = byIndex === null && !isOrdered && !isFiltered(search);
   const orders: ListOrder[] = kind === 'derived' ? ['tree'] : ['tree', 'expiry'];
@@ -60,8 +71,7 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
   );
   const { query: asked, refusal } = list;
   const { entries } = list;
-  const schemas = useSchemas(kind === 'map' ? name : null);
-  const hasValues = kind === 'map' && schemas !== null && !hasEvents(schemas);
+  const hasValues = kind === 'map' && !hasEvents(schemas);
   const isWritable = hasValues && !isBound(name);
   const chosen = query.get('columns');
   const { all, columns } = useMemo(() => {
@@ -154,7 +164,7 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
         {all.length + columns.length > 0 && <ColumnChoice all={all} shown={columns.map((column) => column.name)} />}
         <CopyAs of={scanCommands(entriesPath(name, asked), name, asked, comparesLists)} />
       </div>
-      {isAdding && <NewEntry view={name} schema={schemas?.[0]} onChange={changed} onClose={() => setAdding(false)} />}
+      {isAdding && <NewEntry view={name} schema={schemas[0]} onChange={changed} onClose={() => setAdding(false)} />}
       {Object.values(ofRecords).some((given) => given !== null) && (
         <p class="notice bad" role="alert">
           <b>Not applied</b> <code>key:</code> and <code>type:</code> filter a topic’s log. Here, use “Keys that begin
@@ -221,12 +231,18 @@ const Entries = ({ name, view }: { name: string; view: View | undefined }): JSX.
   );
 };
 
+/** The schema tells how a filter compares dates, so the list waits for it. */
+const EntriesBySchema = ({ name, view }: { name: string; view: View | undefined }): JSX.Element | null => {
+  const schemas = useSchemas(view?.kind === 'projection' ? null : name);
+  return schemas && <Entries name={name} view={view} schemas={schemas} />;
+};
+
 export const ViewPage = ({ name }: { name: string }): JSX.Element => (
   <>
     <ViewTabs name={name} shown="entries" />
     {/* The view's kind and indexes decide what the address asks for. */}
     {(views.value ?? problems.value.views) && (
-      <Entries name={name} view={views.value?.find((each) => each.view === name)} />
+      <EntriesBySchema name={name} view={views.value?.find((each) => each.view === name)} />
     )}
   </>
 );
