@@ -59,7 +59,8 @@ const REFUSALS = ['no-index', 'bad-request', 'request-too-large', 'unsupported-v
 const refuseTexts = async (view: string, query: EntryQuery, signal: AbortSignal): Promise<void> => {
   const where = whereOfTexts(query.where ?? null);
   if (where === null) return;
-  const asked = { where, prefix: query.find!.prefix, limit: 1, total: false };
+  const { prefix, where: ofFind } = query.find!;
+  const asked = { where: { ...where, $key: ofFind['$key'] }, prefix, limit: 1, total: false };
   const found = await getJson<Page>(entriesPath(view, query), signal, asked).catch((error: unknown) => {
     // The node refuses a text for a field that has only numbers by its schema.
     if (error instanceof Problem && error.code === 'bad-request') return null;

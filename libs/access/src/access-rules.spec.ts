@@ -21,6 +21,21 @@ describe('access rules', () => {
     expect(access.mayKnow('private')).toBe(false);
   });
 
+  test('list the keys to which they confine an action, without those that another rule includes', () => {
+    const access = rules(
+      'read shop*/acme/*',
+      'read shop/acme/a*',
+      'read shop/acme/b',
+      'read shop/acme',
+      'write shop/x*',
+    );
+    expect(access.keysOf('read', 'shop')).toEqual(['acme/*', 'acme']);
+    expect(rules('read a/k*', 'read,write a*/k*', 'read a/k').keysOf('read', 'a')).toEqual(['k*']);
+    expect(access.keysOf('read', 'other')).toEqual([]);
+    for (const whole of ['read shop', 'read shop/*', 'admin'])
+      expect(rules('read shop/acme/*', whole).keysOf('read', 'shop')).toEqual([]);
+  });
+
   test('can be limited to one key or a key prefix, and then do not cover the whole topic', () => {
     const sessions = rules('read default/session:*', 'write default/lock');
     expect(sessions.allow('read', 'default', bytes('session:1'))).toBe(true);

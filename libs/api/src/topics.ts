@@ -33,6 +33,11 @@ const split = object(
   integers('level'),
 );
 
+export const ReadableKeys = described(
+  array(string),
+  "Present if the user may read only some keys. It lists them as the user's rules do, with a `*` behind each prefix",
+);
+
 export const Topic = object(
   {
     name: string,
@@ -58,6 +63,7 @@ export const Topic = object(
     followed: described(Followed, 'The state of a bound topic, while a node reports it'),
     nextPartitions: described(integer, 'The count of partitions to which the topic is growing'),
     splits: array(split),
+    readableKeys: ReadableKeys,
     configs: Type.Record(Type.String(), string, { description: "The configs that Kafka's clients have set, if any" }),
   },
 );

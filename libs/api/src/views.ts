@@ -18,7 +18,7 @@ import {
   typed,
   type JsonOf,
 } from './schema-parts.js';
-import { ViewSettings } from './topics.js';
+import { ReadableKeys, ViewSettings } from './topics.js';
 
 /** A partition whose view is being built, or cannot be built. */
 export const Restoring = object(
@@ -66,6 +66,7 @@ export const TopicView = object(
     indexesStart,
     constraints: Type.Optional(TopicConstraints),
     followers: Type.Optional(Followers),
+    readableKeys: Type.Optional(ReadableKeys),
     memory,
     partitions: described(
       array(
@@ -166,6 +167,7 @@ export const Projection = object(
     by,
     indexesStart,
     followers: Type.Optional(Followers),
+    readableKeys: Type.Optional(ReadableKeys),
     sorted: Type.Optional(array(string)),
     archive: described(boolean, 'Whether the projection archives its expired states'),
     missedOutcomes: described(boolean, 'Releases before 0.3.0 may have given it rejected writes; raise its version'),

@@ -2,19 +2,24 @@ import type { JSX } from 'preact';
 import type { ChildField, EntryPage, KeyAndValue, TopicConstraints } from '#api';
 import { getJson } from '../api';
 import { keyText, plainKey } from '../bytes';
+import { views } from '../cluster-state';
 import { countOf } from '../counts';
 import { entriesPath } from '../entry-list';
 import { findQueryOf } from '../find-query';
 import { useLoaded } from '../loaded';
 import { childFilterOf, parentsOf } from '../relations';
 import { link } from '../route';
+import { ownKeysOf } from './own-keys';
 
 const COUNT_EVERY_MS = 5000;
 
 /** Links to the rows of one topic that name a key, and counts them. The link's page says why, if they cannot be counted. */
 const ChildRows = ({ of: child, parentKey }: { of: ChildField; parentKey: string }): JSX.Element => {
   const q = childFilterOf(child, parentKey);
-  const find = findQueryOf(q, '', { keys: [], hasNullsLast: false });
+  // A user with several prefixes gets no number, since one query could count only a part of that user's rows.
+  const readableKeys = views.value?.find(({ view }) => view === child.topic)?.readableKeys;
+  const prefix = readableKeys?.length === 1 ? ownKeysOf(readableKeys)?.keyPrefix : null;
+  const find = findQueryOf(q, prefix ?? '', { keys: [], hasNullsLast: false });
   const { data, problem } = useLoaded(
     `rows of ${child.topic} with ${q}`,
     async (signal) =>

@@ -107,9 +107,11 @@ export const Overview = (): JSX.Element => {
       <ErrorNotice problem={problems.value.topics ?? problems.value.views ?? null} />
       <section class="facts" aria-label="Now">
         <Readiness />
-        <div>
-          <b>{numberText(entries)}</b> entries in views
-        </div>
+        {!views.value?.some(({ isWithheld }) => isWithheld) && (
+          <div>
+            <b>{numberText(entries)}</b> entries in views
+          </div>
+        )}
         {mayMonitor() && (
           <>
             <div>
@@ -187,7 +189,11 @@ export const Overview = (): JSX.Element => {
                   'no view'
                 ) : (
                   <a href={link(['views', topic.name])}>
-                    {view && !view.isWithheld ? countText(view.entries ?? 0) : 'unknown'}
+                    {view && !view.isWithheld
+                      ? countText(view.entries ?? 0)
+                      : view?.readableKeys
+                        ? 'some keys'
+                        : 'unknown'}
                   </a>
                 )}
               </td>

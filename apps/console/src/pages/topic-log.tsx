@@ -16,6 +16,7 @@ import { recordTable } from '../record-table';
 import { LogRow, commandOf } from '../records';
 import { go, linkWith, route } from '../route';
 import { AppendForm } from './append-form';
+import { OwnKeysChoice, ownKeysOf } from './own-keys';
 import { RecordPanel } from './record-panel';
 
 const download = (name: string, type: string, text: string): void => {
@@ -92,9 +93,12 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
   const [partition, from, to] = ['partition', 'from', 'to'].map((name) => query.get(name));
   const raw = query.get('raw') === 'true';
   const columns = columnsOf(query.get('columns'));
+  const typed = parseFilter(line);
+  const own = (typed.key ?? typed.keyPrefix) === null ? ownKeysOf(topic.readableKeys) : null;
+  const filter = own === null ? typed : { ...typed, key: own.key, keyPrefix: own.keyPrefix };
   const log = useMemo(
-    () => new RecordLog({ topic: topic.name, partition, filter: parseFilter(line), from, to, raw }),
-    [topic.name, partition, line, from, to, raw],
+    () => new RecordLog({ topic: topic.name, partition, filter, from, to, raw }),
+    [topic.name, partition, line, own?.text, from, to, raw],
   );
   useEffect(() => () => log.close(), [log]);
   const rows = log.rows.value;
@@ -123,6 +127,7 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
   const { progress } = log;
   return (
     <>
+      <OwnKeysChoice readableKeys={topic.readableKeys} shown={own} overriding="q" />
       <div class="bar">
         <input
           type="search"
@@ -200,7 +205,7 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
         <button type="button" class="quiet" onClick={() => exportRows(topic.name, rows, true)}>
           CSV
         </button>
-        <CopyAs of={logCommands(log.searchPath(), topic.name, { ...parseFilter(line), from, to }, raw)} />
+        <CopyAs of={logCommands(log.searchPath(), topic.name, { ...filter, from, to }, raw)} />
       </div>
       {appending && topic.intake === undefined && schemas && (
         <AppendForm

@@ -12,14 +12,17 @@ const NAMES_SHOWN = 30;
 /** Points out a mistyped field of a filter that has found nothing. Such a filter leaves no rows to learn the fields from, so some are read. */
 export const UnknownFields = ({
   view,
+  prefix,
   where,
   declared,
 }: {
   view: string;
+  /** Confines the sample, for a user who may not read all keys. */
+  prefix: string | null;
   where: string;
   declared: readonly string[];
 }): JSX.Element | null => {
-  const path = entriesPath(view, {}, { limit: String(SAMPLE_ENTRIES) });
+  const path = entriesPath(view, { prefix }, { limit: String(SAMPLE_ENTRIES) });
   const { data } = useLoaded(path, async (signal) => (await getJson<{ entries: Entry[] }>(path, signal)).data.entries);
   const known = [...fieldNames(data ?? [], declared).keys()];
   const unknown = unknownFields(where, known);

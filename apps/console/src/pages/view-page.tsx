@@ -24,6 +24,7 @@ import { EntryPanel } from './entry-panel';
 import { EntryTable } from './entry-table';
 import { IndexFields, indexQueryOf } from './index-fields';
 import { OrderFields, orderingOf } from './order-fields';
+import { OwnKeysChoice, ownKeysOf } from './own-keys';
 import { UnknownFields } from './unknown-fields';
 import { ViewOutline } from './view-outline';
 import { ViewTabs } from './view-tabs';
@@ -50,23 +51,26 @@ const Entries = ({
 }): JSX.Element => {
   const { query } = route.value;
   const kind = view ? kindOf(view) : 'map';
-  const [prefix, line, open] = [query.get('prefix') ?? '', query.get('q') ?? '', query.get('key')];
+  const own = query.get('prefix') ? null : ownKeysOf(view?.readableKeys);
+  const prefix = own?.keyPrefix ?? query.get('prefix') ?? '';
+  const [line, open] = [query.get('q') ?? '', query.get('key')];
   const at = kind === 'map' ? query.get('at') : null;
   const byIndex = indexQueryOf(view, query);
   const { where, contains, ...ofRecords } = parseFilter(line);
   const ordering = orderingOf(query);
   const isOrdered = ordering.keys.length > 0;
-  const find =
-    byIndex === null && contains === null && at === null
-      ? findQueryOf(where, prefix, ordering, schemas[0]?.jsonSchema ?? {})
-      : null;
+  const mayFind = byIndex === null && contains === null && at === null;
+  const ofFilter = mayFind ? findQueryOf(where, prefix, ordering, schemas[0]?.jsonSchema ?? {}) : null;
+  // No prefix selects exactly one key, so only `find` can list it.
+  const ownKey = own?.key ?? null;
+  const find = ofFilter && ownKey !== null ? { ...ofFilter, where: { ...ofFilter.where, $key: [ownKey] } } : ofFilter;
   const search: EntryQuery = { ...(byIndex ?? { prefix: prefix || null }), where, contains, valuesAt: at };
-  const hasOrders = byIndex === null && !isOrdered && !isFiltered(search);
+  const hasOrders = byIndex === null && !isOrdered && !isFiltered(search) && ownKey === null;
   const orders: ListOrder[] = kind === 'derived' ? ['tree'] : ['tree', 'expiry'];
   const order = orders.find((each) => hasOrders && each === query.get('order')) ?? 'keys';
   const list = useEntries(
     name,
-    find && (isOrdered || prefersFind(where, view?.by)) ? { ...search, find } : search,
+    find && (isOrdered || ownKey !== null || prefersFind(where, view?.by)) ? { ...search, find } : search,
     order,
   );
   const { query: asked, refusal } = list;
@@ -106,6 +110,7 @@ const Entries = ({
   return (
     <>
       {view && <ViewOutline view={view} />}
+      <OwnKeysChoice readableKeys={view?.readableKeys} shown={own} overriding="prefix" />
       <div class="bar">
         <input
           type="search"
@@ -150,11 +155,12 @@ const Entries = ({
           isFiltered={where !== null}
           takesFields={find !== null}
         />
-        {view && <IndexFields view={view} query={query} />}
+        {/* A named index needs the right to all keys, and so does the start of the log, which the slider of AsOf asks for. */}
+        {view && !view.readableKeys && <IndexFields view={view} query={query} />}
       </div>
       <div class="bar">
         <span class="muted">{view && countsText(list.total, count, isWithheld)}</span>
-        {view && kind === 'map' && <AsOf view={view} at={at} />}
+        {view && !view.readableKeys && kind === 'map' && <AsOf view={view} at={at} />}
         <span class="grow" />
         {isWritable && (
           <button type="button" onClick={() => setAdding(true)}>
@@ -180,7 +186,7 @@ const Entries = ({
       )}
       {isFiltered(asked) && list.problem === null && <SearchProgress list={list} query={asked} />}
       {where !== null && entries.length === 0 && (list.searched > 0 || list.total === 0) && (
-        <UnknownFields view={name} where={where} declared={all} />
+        <UnknownFields view={name} prefix={view?.readableKeys ? prefix : null} where={where} declared={all} />
       )}
       {order === 'expiry' && entries.length >= SORTED_MAX && (
         <p class="muted">Of the first {countText(SORTED_MAX)} keys. The beginning of a key shows others.</p>

@@ -119,6 +119,12 @@ export class User {
     return this.account.rules?.allow('read', topic, key) ?? false;
   }
 
+  /** Returns the keys and prefixes that the user may read, or undefined if the user may read all keys or none. */
+  readableKeys(topic: string): string[] | undefined {
+    const keys = this.account.rules?.keysOf('read', topic) ?? [];
+    return keys.length > 0 ? keys : undefined;
+  }
+
   /**
    * Whether a row of this user may name this key as its parent. The answer to such a write tells whether the key exists, so a user with
    * rights to some keys of the topic may name only those. A user with no right to any of its keys is not confined, and may name them all.

@@ -68,7 +68,7 @@ export const viewOperations = (services: ProtocolServices) => {
         const found = stats.find(({ view: name, kind }) => name === projection.view && kind === 'projection');
         return { ...projectionToJson(projection, found, health), followers: followersOf(projection.view) };
       }),
-    ];
+    ].map((view) => ({ ...view, readableKeys: user.readableKeys(view.view) }));
   };
   return [
     operation({

@@ -68,6 +68,7 @@ export interface TopicWithLogs extends Omit<TopicDescription, 'partitions'> {
     readonly commitOffset: Offset | null;
     readonly logStartOffset: Offset | null;
   })[];
+  readonly readableKeys?: readonly string[];
   readonly followed?: Followed;
 }
 
@@ -160,7 +161,13 @@ export class TopicDirectory extends ViewDirectory {
           };
         });
         const followed = topic.intake === undefined ? undefined : (await reported)?.get(topic.name);
-        return { ...topic, partitions: await Promise.all(partitions), ...(followed && { followed }) };
+        const readableKeys = user.readableKeys(topic.name);
+        return {
+          ...topic,
+          partitions: await Promise.all(partitions),
+          ...(followed && { followed }),
+          ...(readableKeys && { readableKeys }),
+        };
       }),
     );
   }
