@@ -36,7 +36,8 @@ export interface PinOfEntries {
  *     first   second    third
  */
 export class FormerEntries {
-  private listBytes = 0;
+  /** An estimate of the memory that the list and its pins take. A pin adds its own bytes as it grows. */
+  bytes = 0;
   private list: FormerEntry[] = [];
   /** The number of entries that no pin needs any more. Positions count them too. */
   private dropped = 0;
@@ -51,13 +52,6 @@ export class FormerEntries {
   /** The position behind the last entry. */
   get end(): number {
     return this.dropped + this.list.length;
-  }
-
-  /** An estimate of the memory that the list and its pins take. */
-  get bytes(): number {
-    let bytes = this.listBytes;
-    for (const pin of this.pins) bytes += pin.bytes;
-    return bytes;
   }
 
   get hasPins(): boolean {
@@ -80,7 +74,8 @@ export class FormerEntries {
     return () => {
       if (!this.pins.delete(pin)) return;
       const unneeded = (this.pins.values().next().value?.start ?? this.end) - this.dropped;
-      for (const { bytes } of this.list.splice(0, unneeded)) this.listBytes -= bytes;
+      for (const { bytes } of this.list.splice(0, unneeded)) this.bytes -= bytes;
+      this.bytes -= pin.bytes;
       this.dropped += unneeded;
       if (this.pins.size > 0) return;
       for (const stop of this.stops) stop();
@@ -110,6 +105,6 @@ export class FormerEntries {
     const bytes = FORMER_BYTES + 2 * key.length + valueBytes;
     this.noted.add(key);
     this.list.push({ key, kept, bytes });
-    this.listBytes += bytes;
+    this.bytes += bytes;
   }
 }

@@ -85,11 +85,12 @@ export class PinnedTable implements SearchedRows, ChangedRows, PinOfEntries {
 
   /** Takes note of the changes since the last read. */
   catchUp(): this {
-    const { all, formers } = this;
+    const { all, formers, bytes } = this;
     for (; this.seen < all.end; this.seen++) {
       const former = all.at(this.seen);
       if (!formers.has(former.key)) formers.set(former.key, former);
     }
+    all.bytes += this.bytes - bytes;
     return this;
   }
 
