@@ -10,6 +10,7 @@ export const PROGRAM_PAGES = [
   'derived-views',
   'mistakes',
   'transactions',
+  'live',
 ];
 
 const IMPORTS = /^import .*;$/gm;

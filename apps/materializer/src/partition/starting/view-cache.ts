@@ -9,7 +9,7 @@ import type { SnapshotPace } from '../../snapshots/snapshot-pace.js';
 import type { HostedPartition, PartitionHost } from '../hosted-partition.js';
 
 /** Raise this with any change of what is frozen, so that two builds of one version do not read each other's files. */
-const STATE_FORMAT = 5;
+const STATE_FORMAT = 6;
 /** Applying a change costs about as much as building this many rows. A few changes are cheap either way. */
 const BUILT_ROWS_PER_CHANGE = 4;
 const FEW_CHANGES = 1000;
