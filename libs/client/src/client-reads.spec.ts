@@ -145,7 +145,7 @@ describe('views', () => {
       const request = gateway.request.bind(gateway);
       gateway.request = (method, payload, responder, connection) => {
         if (method === gatewayServiceV1.get.method)
-          minOffsets.push(gatewayServiceV1.get.decodeRequest(payload).minOffset);
+          minOffsets.push(gatewayServiceV1.get.decodeRequest(payload, responder.level).minOffset);
         request(method, payload, responder, connection);
       };
     }
@@ -199,7 +199,7 @@ describe('views', () => {
         const request = gateway.request.bind(gateway);
         gateway.request = (method, payload, responder, connection) => {
           if (method === getMany.method) {
-            const { consistency, minOffset, keys } = getMany.decodeRequest(payload);
+            const { consistency, minOffset, keys } = getMany.decodeRequest(payload, responder.level);
             requests.push([consistency, minOffset, keys.length]);
           }
           request(method, payload, responder, connection);

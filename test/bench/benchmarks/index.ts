@@ -5,6 +5,7 @@ import { archiveTurn } from './archive-turn.js';
 import { archive } from './archive.js';
 import { backup } from './backup.js';
 import { bullMq } from './bullmq.js';
+import { busyPages } from './busy-pages.js';
 import { conditions } from './conditions.js';
 import { derived, derivedReads, derivedRebuild } from './derived.js';
 import { farCopy } from './far-copy.js';
@@ -65,6 +66,7 @@ export const benchmarks: readonly Benchmark[] = [
   conditions,
   quota,
   transfers,
+  busyPages,
   queries,
   postgres,
   application,

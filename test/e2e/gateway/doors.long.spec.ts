@@ -211,7 +211,8 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   flushChanges: ['anybody', { streamId: 'a', number: 1 }],
   holdWrites: [READ, { id: 'a', views: ['default'], isHeld: false }],
   holdIntake: [READ, { id: 'a', step: 'release', views: ['default'], busyViews: [] }],
-  pin: [READ, { views: ['default'] }],
+  // The answer leaves out the views that the user may not read.
+  pin: ['anybody', { views: ['default'] }],
 };
 
 const PATTERNS: Readonly<Record<string, readonly [Needed, object]>> = {

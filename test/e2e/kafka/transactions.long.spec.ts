@@ -55,6 +55,34 @@ test('ApiVersions announces the second protocol', async () => {
   expect(finalizedFeatures).toEqual([{ name: 'transaction.version', minVersion: 2, maxVersion: 2 }]);
 });
 
+test('a read at one moment has a transaction in all its topics or in none, also while one is open', async () => {
+  const producer = await TransactionRequests.init(kafka, 'moment', { protocol: 2 });
+  const topics = ['moment-a', 'moment-b'];
+  const { client } = node;
+  for (const topic of topics) await client.createTopic(topic);
+  const textsOf = () => Promise.all(topics.map(async (topic) => (await client.get(topic, 'k'))?.text()));
+  const write = async (value: string) => {
+    for (const topic of topics) expect(await producer.send(topic, value)).toMatchObject({ errorCode: none });
+  };
+  await write('0');
+  await producer.end('commit');
+  await write('aborted');
+  expect(await client.atOneMoment(textsOf)).toEqual(['0', '0']);
+  // A default read would wait for this write, which lies behind the open transaction.
+  await client.set('moment-a', 'other', '1');
+  const behindOpen = client.atOneMoment(async () => [await textsOf(), (await client.get('moment-a', 'other'))?.text()]);
+  await producer.end('abort');
+  expect(await behindOpen).toEqual([['0', '0'], '1']);
+
+  let isWriting = true;
+  const writing = (async () => {
+    for (let n = 1; isWriting; n++) await write(`${n}`).then(() => producer.end('commit'));
+  })();
+  for (let calls = 0; calls < 8; calls++) expect(new Set(await client.atOneMoment(textsOf)).size).toBe(1);
+  isWriting = false;
+  await writing;
+});
+
 describe.each([1, 2] as const)('under protocol %i', (protocol) => {
   const write = async (producer: TransactionRequests, topic: string, value: string): Promise<void> => {
     if (protocol === 1) expect(await producer.add(topic)).toBe(none);

@@ -21,7 +21,7 @@ const viewsOf = (isMended = false) => `
   @View({ topic: steps, name: 'copied', version: 1, onError: 'halt' })
   export class Copied { @Apply() put(_state, { value }) { if (value < 0 && ${!isMended}) throw new Error('negative'); return value; } }`;
 const SLOW_MS = 300;
-/** A page tries without a hold for 200 ms. It may then just miss one, and wait for its 500 ms, the rest of 200 ms, and the next one's 500 ms. */
+/** A page may just miss a hold, and then waits for the rest of at most a second, and for the next hold. */
 const RESULT_WITHIN_MS = 1_400;
 const ACCOUNTS = ['ann', 'bob', 'cy', 'dee'];
 const TOKENS = ['a', 'b', 'd'];
@@ -277,7 +277,7 @@ test(
 );
 
 test(
-  'a function that no moment can be proven for causes a warning, and gets its result when the writers pause',
+  'a slow function that makes other reads in each run gets results of one moment, while those reads keep changing',
   withWarnings(async (cluster, warnings) => {
     const client = await connect(await cluster.start({ nodes: 1, views: viewsOf() }));
     const steps = client.view<number>('steps');
@@ -286,19 +286,18 @@ test(
     const writing = (async () => {
       for (let n = 1; isWriting; n++) await Promise.all([steps.set('a', n), other.set(`k${n - 3}`, n), sleep(50)]);
     })();
-    // Each run reads another key, too late for a hold, and that key has changed by then.
+    // Each run reads another key, and that key has been written by then.
     const read = async () => {
       const step = (await steps.get('a')) ?? 0;
       await sleep(600);
       return [step, await other.get(`k${step}`)];
     };
     const [strict, mixed] = [follow(client, read), follow(client, read, { atOneMoment: false })];
-    await until('the warning', () => warnings.length > 0);
-    expect(warnings).toEqual([expect.stringMatching(/no result for 5 seconds, because steps and vault kept changing/)]);
-    expect([strict.results, mixed.results.length > 5]).toEqual([[], true]);
+    await until('the results', () => strict.results.length > 3);
+    expect(strict.results.filter(([, later]) => later !== null)).toEqual([]);
+    expect([mixed.results.some(([, later]) => later !== null), warnings]).toEqual([true, []]);
     isWriting = false;
     await writing;
-    await until('the result', () => strict.results.length === 1);
   }),
 );
 

@@ -10,7 +10,6 @@ export const CREDIT_MS = 500;
 interface EndedHold {
   readonly heldMs: number;
   readonly nowMs: number;
-  readonly restMsMin: number;
 }
 
 /**
@@ -27,12 +26,12 @@ export class HoldBudget {
   }
 
   /** Notes a hold that has just ended. */
-  spend(topics: Iterable<string>, { heldMs, nowMs, restMsMin }: EndedHold): void {
+  spend(topics: Iterable<string>, { heldMs, nowMs }: EndedHold): void {
     for (const [topic, { restEndMs, paidMs }] of this.topics)
       if (Math.max(restEndMs, paidMs) < nowMs - heldMs) this.topics.delete(topic);
     for (const topic of topics) {
       const paidMs = Math.max(this.topics.get(topic)?.paidMs ?? -Infinity, nowMs - heldMs) + heldMs / HELD_SHARE;
-      const restMs = Math.max(restMsMin, Math.min(REST_FACTOR * heldMs, REST_MS_MAX));
+      const restMs = Math.min(REST_FACTOR * heldMs, REST_MS_MAX);
       this.topics.set(topic, { paidMs, restEndMs: Math.max(nowMs + restMs, paidMs - CREDIT_MS / HELD_SHARE) });
     }
   }

@@ -1,4 +1,4 @@
-import { viewOffsetOf, type Barrier, type CommandLog, type LogTopic, type Target } from '#command-log';
+import { abilitiesOf, viewOffsetOf, type Barrier, type CommandLog, type LogTopic, type Target } from '#command-log';
 import { partitionsOf } from '#view-reads';
 import type { Pin } from '#wire';
 
@@ -13,6 +13,8 @@ import type { Pin } from '#wire';
  */
 
 export type CutPlace = Required<Target>;
+
+export const isFollowed = (topic: LogTopic): boolean => abilitiesOf(topic).needsDrain;
 
 export const placesOf = (topics: readonly LogTopic[]): CutPlace[] =>
   topics.flatMap((topic) => partitionsOf(topic).map((partition) => ({ topic: topic.name, id: topic.id, partition })));

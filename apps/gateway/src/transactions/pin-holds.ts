@@ -1,5 +1,13 @@
 import { randomBytes, randomUUID } from 'node:crypto';
-import { abilitiesOf, stableOffsetOf, viewOffsetOf, type Barrier, type LogPorts, type LogTopic } from '#command-log';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  stableOffsetOf,
+  viewOffsetOf,
+  type Barrier,
+  type GroupCalls,
+  type LogPorts,
+  type LogTopic,
+} from '#command-log';
 import type { CoordinatorTerm, CoordinatorTerms, ProducerCoordinator } from '#groups';
 import { TidelineError, waitAtMost } from '#kernel';
 import { pinLost, type ViewQuery } from '#views';
@@ -7,13 +15,13 @@ import type { Pin } from '#wire';
 import type { GatewayTime } from '../service/gateway-options.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
 import { HoldBudget } from './hold-budget.js';
-import { areEqual, barriersOf, cutOf, placesOf, type CutPlace } from './pin-cuts.js';
+import { areEqual, barriersOf, cutOf, isFollowed, placesOf, type CutPlace } from './pin-cuts.js';
 
 /** A hold usually ends after three round trips. */
 export const HELD_MS_MAX = 500;
-/** While no write is held yet, PostgreSQL's intake has this long to append what has committed. */
+/** If no write is held, PostgreSQL's intake has this long to append what has committed. */
 const INTAKE_MS_MAX = 1_500;
-/** The intake rests this long after a pause, and writes should not be held while it does. */
+/** The intake rests this long after a pause. Its pause holds no writer, so it needs no budget. */
 const INTAKE_REST_MS = 100;
 const WAITING_MAX = 10_000;
 
@@ -26,10 +34,14 @@ export interface PinHoldsParts extends Pick<LogPorts, 'log' | 'holds'> {
   readonly noteHeld: (topics: Iterable<string>, heldMs: number) => void;
 }
 
-/** The requests that share one hold, because their topics overlap. */
+/** The requests that share one attempt. */
 interface Gathered {
   readonly views: Set<string>;
-  readonly topics: Map<string, LogTopic>;
+  readonly topics: readonly LogTopic[];
+  /** The names of the last request's topics that follow no other system, in order. */
+  readonly own: readonly string[];
+  /** The topics whose writes are held. It is empty if only PostgreSQL's intake pauses. */
+  readonly held: ReadonlySet<string>;
   /** The coordinator epoch in which the last request came. */
   readonly term: CoordinatorTerm;
   readonly waiters: PromiseWithResolvers<string>[];
@@ -42,8 +54,7 @@ interface Hold {
   /** Resolves when the writes may go on. */
   readonly ended: Promise<void>;
   isOver: boolean;
-  /** Since when writes wait, by the monotonic clock; null while only PostgreSQL's intake is being drained. */
-  beganMs: number | null;
+  readonly beganMs: number;
   readonly releases: (() => Promise<unknown>)[];
   /** The pin, once the hosts have been told of it. */
   told: Pin | null;
@@ -60,6 +71,8 @@ interface Hold {
  */
 export class PinHolds {
   private readonly budget = new HoldBudget();
+  private intakeRestEndMs = -Infinity;
+  /** The oldest first. */
   private waiting: Gathered[] = [];
   private readonly running = new Set<Hold>();
   /** The rounds that are appending their records, with their topics. */
@@ -80,20 +93,32 @@ export class PinHolds {
   }
 
   /** Resolves with the id of a pin that is made after this call. @throws (rejects) TidelineError `pin-lost` · `overloaded` · `not-leader` */
-  async pin(views: readonly string[], names: readonly string[]): Promise<string> {
+  async pin({ views, topics: names, holdsWrites }: Parameters<GroupCalls['pin']>[0]): Promise<string> {
     const topics = await Promise.all(names.map((name) => this.parts.topics.topic(name)));
     const term = await this.parts.terms.current();
     if (this.waiting.reduce((sum, { waiters }) => sum + waiters.length, 0) >= WAITING_MAX)
       throw new TidelineError('overloaded', `at most ${WAITING_MAX} requests wait for a moment of busy topics`);
+    const own = topics
+      .filter((topic) => !isFollowed(topic))
+      .map(({ name }) => name)
+      .sort();
+    // A request whose own topics must stay quiet by themselves would spoil the attempts of requests for other topics.
+    const fits = (other: Gathered): boolean =>
+      holdsWrites
+        ? own.some((name) => other.held.has(name))
+        : other.held.size === 0 && isDeepStrictEqual(other.own, own);
+    const joined = this.waiting.filter(fits);
     const waiter = Promise.withResolvers<string>();
-    const joined = this.waiting.filter((each) => names.some((name) => each.topics.has(name)));
     const gathered: Gathered = {
       views: new Set([...joined.flatMap((each) => [...each.views]), ...views]),
-      topics: new Map([...joined.flatMap((each) => [...each.topics.values()]), ...topics].map((it) => [it.name, it])),
+      topics: [...new Map([...joined.flatMap((each) => each.topics), ...topics].map((it) => [it.name, it])).values()],
+      own,
+      held: new Set(holdsWrites ? [...joined.flatMap(({ held }) => [...held]), ...own] : []),
       term,
       waiters: [...joined.flatMap(({ waiters }) => waiters), waiter],
     };
-    this.waiting = [...this.waiting.filter((each) => !joined.includes(each)), gathered];
+    const place = joined.length === 0 ? Infinity : this.waiting.indexOf(joined[0]);
+    this.waiting = this.waiting.filter((each) => !joined.includes(each)).toSpliced(place, 0, gathered);
     this.beginDue();
     return waiter.promise;
   }
@@ -104,32 +129,39 @@ export class PinHolds {
     for (const { waiters } of this.waiting.splice(0)) for (const { reject } of waiters) reject(error);
   }
 
-  private holdOn(topics: readonly string[]): Hold | undefined {
-    for (const hold of this.running) if (topics.some((topic) => hold.gathered.topics.has(topic))) return hold;
+  private holdOn(topics: Iterable<string>): Hold | undefined {
+    for (const hold of this.running) for (const topic of topics) if (hold.gathered.held.has(topic)) return hold;
     return undefined;
   }
 
+  /** Returns the time until the requests may have their hold. It is Infinity while another hold is in their way. */
+  private leftMsOf(gathered: Gathered): number {
+    const needsIntake = hasIntake(gathered);
+    const isIntakeTaken = needsIntake && [...this.running].some((hold) => hasIntake(hold.gathered));
+    if (isIntakeTaken || this.holdOn(gathered.held) !== undefined) return Infinity;
+    const freeAtMs = Math.max(this.budget.freeAtMs(gathered.held), needsIntake ? this.intakeRestEndMs : -Infinity);
+    return freeAtMs - this.parts.time.clock.monotonicMs();
+  }
+
   private readonly beginDue = (): void => {
-    const { clock, scheduler } = this.parts.time;
-    const leftMsOf = ({ topics }: Gathered): number =>
-      this.holdOn([...topics.keys()]) ? Infinity : this.budget.freeAtMs(topics.keys()) - clock.monotonicMs();
-    const due = this.waiting.filter((each) => leftMsOf(each) <= 0);
-    this.waiting = this.waiting.filter((each) => !due.includes(each));
-    for (const gathered of due)
+    for (const gathered of this.waiting) {
+      if (this.leftMsOf(gathered) > 0) continue;
+      this.waiting = this.waiting.filter((other) => other !== gathered);
       this.attempt(gathered).then(
         (id) => gathered.waiters.forEach(({ resolve }) => resolve(id)),
         (error: unknown) => gathered.waiters.forEach(({ reject }) => reject(error)),
       );
-    const leftMs = Math.min(...this.waiting.map(leftMsOf));
+    }
+    const leftMs = Math.min(...this.waiting.map((gathered) => this.leftMsOf(gathered)));
     this.cancelWait();
-    if (leftMs < Infinity) this.cancelWait = scheduler.after(Math.max(0, Math.ceil(leftMs)), this.beginDue);
+    if (leftMs < Infinity)
+      this.cancelWait = this.parts.time.scheduler.after(Math.max(0, Math.ceil(leftMs)), this.beginDue);
   };
 
   private async attempt(gathered: Gathered): Promise<string> {
     const { time, views } = this.parts;
     const { promise: ended, resolve: open } = Promise.withResolvers<void>();
-    const hasOwnTopics = [...gathered.topics.values()].some((topic) => !isFollowed(topic));
-    const beganMs = hasOwnTopics ? time.clock.monotonicMs() : null;
+    const beganMs = time.clock.monotonicMs();
     const hold: Hold = { id: randomUUID(), gathered, ended, isOver: false, beganMs, releases: [], told: null };
     this.running.add(hold);
     // The reasons name no topic, since the readers who share a hold may not know each other's.
@@ -138,7 +170,7 @@ export class PinHolds {
       (reason) => void (failure = reason),
       () => undefined,
     );
-    await waitAtMost(time.scheduler, hasOwnTopics ? HELD_MS_MAX : INTAKE_MS_MAX, collected);
+    await waitAtMost(time.scheduler, gathered.held.size > 0 ? HELD_MS_MAX : INTAKE_MS_MAX, collected);
     const reason = failure;
     this.end(hold);
     open();
@@ -158,20 +190,19 @@ export class PinHolds {
     const { gathered, beganMs, releases } = hold;
     const { time, noteHeld } = this.parts;
     const nowMs = time.clock.monotonicMs();
-    const heldMs = nowMs - (beganMs ?? nowMs);
-    const hasIntake = [...gathered.topics.values()].some(isFollowed);
     hold.isOver = true;
     this.running.delete(hold);
     for (const release of releases) release().catch(() => undefined);
-    this.budget.spend(gathered.topics.keys(), { heldMs, nowMs, restMsMin: hasIntake ? INTAKE_REST_MS : 0 });
-    noteHeld(gathered.topics.keys(), heldMs);
+    if (hasIntake(gathered)) this.intakeRestEndMs = nowMs + INTAKE_REST_MS;
+    this.budget.spend(gathered.held, { heldMs: nowMs - beganMs, nowMs });
+    noteHeld(gathered.held, nowMs - beganMs);
     this.beginDue();
   }
 
   /** Holds the writes, and tells the hosts of the pin. Resolves with null if the pin is proven, or else with the reason. */
   private async collect(hold: Hold): Promise<string | null> {
-    const { log, views, time } = this.parts;
-    const topics = [...hold.gathered.topics.values()];
+    const { log, views } = this.parts;
+    const { topics, held } = hold.gathered;
     const followed = topics.filter(isFollowed);
     const own = placesOf(topics.filter((topic) => !isFollowed(topic)));
     const places = [...own, ...placesOf(followed)];
@@ -180,14 +211,18 @@ export class PinHolds {
       if (hold.isOver) throw pinLost('the hold has ended');
       return result;
     };
-    const underWay = [...this.appending].filter(([, names]) => names.some((name) => hold.gathered.topics.has(name)));
+    const underWay = [...this.appending].filter(([, names]) => names.some((name) => held.has(name)));
     await step(Promise.allSettled(underWay.map(([appended]) => appended)));
-    const ofOwn = await step(Promise.all(own.map((place) => this.holdPartition(hold, place))));
+    const ofOwn = await step(
+      held.size > 0
+        ? Promise.all(own.map((place) => this.holdPartition(hold, place)))
+        : barriersOf(log, own, HELD_MS_MAX),
+    );
+    if (held.size === 0 && ofOwn.some((barrier) => barrier.held !== undefined)) return 'a transaction was under way';
     // The intake comes last, so that the state at which it pauses is one that the database had while the other writes were held.
     if (followed.length > 0) hold.releases.push(() => this.askIntake(hold, followed, 'release'));
     const marks = await step(this.askIntake(hold, followed, 'hold'));
     if (marks.includes(undefined)) return "PostgreSQL's intake is within a transaction or a table's copy";
-    hold.beganMs ??= time.clock.monotonicMs();
     const first = [...ofOwn, ...(await step(barriersOf(log, places.slice(own.length), HELD_MS_MAX)))];
     const isWhole = this.dividesNoKafkaTransaction(places, first);
     // The hosts hear of the pin a round trip before any later record can reach them.
@@ -198,8 +233,8 @@ export class PinHolds {
       this.askIntake(hold, followed, 'confirm'),
     ]);
     if (!areEqual(first, second) || laterMarks.some((mark, i) => mark !== marks[i]))
-      return 'writes have passed the hold, as they do when a leader changes';
-    hold.told = { ...hold.told, isProven: second.every(({ held }) => held === undefined) };
+      return 'the topics were written while the cluster looked for a moment';
+    hold.told = { ...hold.told, isProven: second.every((barrier) => barrier.held === undefined) };
     return isWhole ? null : "a transaction of a Kafka producer was under way in the reads' topics";
   }
 
@@ -242,4 +277,4 @@ export class PinHolds {
   }
 }
 
-const isFollowed = (topic: LogTopic): boolean => abilitiesOf(topic).needsDrain;
+const hasIntake = ({ topics }: Gathered): boolean => topics.some(isFollowed);

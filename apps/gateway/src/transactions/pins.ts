@@ -7,7 +7,7 @@ import type { User } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { SystemServices } from '../service/system-services.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
-import { areEqual, barriersOf, cutOf, placesOf } from './pin-cuts.js';
+import { barriersOf, cutOf, isFollowed, placesOf } from './pin-cuts.js';
 
 const VIEWS_MAX = 256;
 
@@ -49,13 +49,15 @@ export class Pins {
     await Promise.all(views.map((view) => this.readNothing(user, view, deadlineMs)));
     const second = await barriersOf(log, places, this.points.remainingMs(deadlineMs));
     // An open transaction may still be appending its records to other partitions.
-    if (areEqual(first, second) && second.every(({ held }) => held === undefined)) {
+    const busy = places.filter((_, i) => first[i].offset !== second[i].offset || second[i].held !== undefined);
+    if (busy.length === 0) {
       const id = randomUUID();
       void hosts.pin({ id, views, cut: cutOf(places, second), isProven: true });
       return { id, views };
     }
     await system.groups.open();
-    return { id: await calls!.pin({ views, topics: topics.map(({ name }) => name) }), views };
+    const holdsWrites = topics.some((topic) => !isFollowed(topic) && busy.some(({ id }) => id === topic.id));
+    return { id: await calls!.pin({ views, topics: topics.map(({ name }) => name), holdsWrites }), views };
   }
 
   /** Returns the view's name in a list, or an empty list. A read of a view that is left out tells the user why. */

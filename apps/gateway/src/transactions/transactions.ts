@@ -68,7 +68,7 @@ export class Transactions {
       return this.holds.pass(topicNamesOf(checked), () => this.rounds.run(checked, digest));
     },
     holdWrites: async ({ id, topics, isHeld }) => (isHeld ? this.holds.hold(id, topics) : this.holds.release(id)),
-    pin: ({ views, topics }) => this.pinHolds.pin(views, topics),
+    pin: (request) => this.pinHolds.pin(request),
   } satisfies Partial<GroupCalls>;
 
   constructor(private readonly parts: TransactionsParts) {

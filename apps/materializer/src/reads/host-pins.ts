@@ -183,7 +183,9 @@ export class HostPins implements Account {
 
   private readonly check = (): void => {
     const { memory, scheduler } = this.parts;
-    const bytesMax = Math.min(memory.bytesAt('pins'), memory.bytesAt('pinsHeap'));
+    // A reader must not be the reason why a nearly full host refuses writes, so pins take at most half of the room that is left.
+    const roomBytes = this.bytes === 0 ? 0 : Math.max(0, memory.bytesAt('writes') - (memory.bytes - this.bytes));
+    const bytesMax = Math.min(memory.bytesAt('pins'), memory.bytesAt('pinsHeap'), roomBytes / 2);
     while (this.pins.size > 0 && this.bytes > bytesMax) this.endOldest(NO_MEMORY);
     this.cancelCheck = this.pins.size === 0 ? null : scheduler.after(CHECK_EVERY_MS, this.check);
   };

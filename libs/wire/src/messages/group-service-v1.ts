@@ -101,8 +101,11 @@ export const groupServiceV1 = {
   abortTransaction: requestCall(0x0707, message({ transactionalId: text }), message({ wasOpen: bool })),
   /** Answers when the writes to these topics are held for a live query, or ends that hold. It needs LEVEL_OF.liveMoments. */
   holdWrites: requestCall(0x0708, message({ id: text, topics: list(text), isHeld: bool }), nothing),
-  /** Makes a pin of the views while it holds the writes to these topics, and answers with the pin's id. It needs LEVEL_OF.pins. */
-  pin: requestCall(0x0709, message({ views: list(text), topics: list(text) }), text),
+  /**
+   * Makes a pin of the views behind which these topics are, and answers with its id. It pauses PostgreSQL's intake for the followed topics, and
+   * with `holdsWrites` it holds the others. It needs LEVEL_OF.pins.
+   */
+  pin: requestCall(0x0709, message({ views: list(text), topics: list(text), holdsWrites: bool }), text),
 } as const;
 
 /** Returns bytes that are equal for equal requests. */
