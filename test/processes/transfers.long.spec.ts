@@ -57,7 +57,15 @@ test.each([
       await launcher.ready();
     }
   };
-  await during(killInTurn, bank.transfer, bank.transfer, bank.transfer, bank.transfer, bank.audit);
+  await during(
+    killInTurn,
+    bank.transfer,
+    bank.transfer,
+    bank.transfer,
+    bank.transfer,
+    bank.audit,
+    bank.auditAtOneMoment,
+  );
   await bank.expectSettled();
 });
 

@@ -179,7 +179,7 @@ export class TidelineClient {
     });
     this.reader = new ViewReader(this.router, this.writer, { clock, scheduler, timeoutMs });
     const warnings = new LiveWarnings();
-    const pins = new Pins(this.router, scheduler);
+    const pins = new Pins(this.router, this.pool, scheduler);
     this.watches = new SharedWatches({ router: this.router, rng, reader: this.reader, warnings, pins });
     this.liveQueries = new LiveQueries({ clock, scheduler, rng, warnings });
     this.oneMoment = new OneMoment(this.watches, this.liveQueries, rng);

@@ -46,6 +46,16 @@ export class Bank {
     expect((await this.read()).reduce((sum, each) => sum + each)).toBe(0);
   };
 
+  /** Checks the same without a transaction, in reads one after another. */
+  readonly auditAtOneMoment = async (): Promise<void> => {
+    const accounts = this.client.view<number>(this.topics.accounts);
+    const balances = await this.client.atOneMoment(async () => [
+      await accounts.get(ACCOUNTS[0]),
+      ...(await accounts.find()).entries.flatMap(({ key, value }) => (key === ACCOUNTS[0] ? [] : value)),
+    ]);
+    expect([balances.length, balances.reduce((sum, each) => sum! + each!)]).toEqual([ACCOUNTS.length, 0]);
+  };
+
   /** Checks that each acknowledged transfer has taken effect once, and no other. */
   async expectSettled(): Promise<void> {
     expect(await this.read()).toEqual(this.balances);

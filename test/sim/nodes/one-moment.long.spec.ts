@@ -186,17 +186,21 @@ test(
 );
 
 test(
-  'a live function that never returns is named in a warning, and so is a deleteMany within a transaction',
+  'a live function that never returns is named in a warning, and so are a deleteMany within a transaction and a read that atOneMoment cannot see',
   withWarnings(async (cluster, warnings) => {
     const { client } = await startOneNode(cluster);
     const deletion = () => client.deleteMany('default', { all: true });
     await deletion();
     for (let calls = 0; calls < 2; calls++) await client.transaction(deletion);
+    const loaded = client.get('default', 'k');
+    const cachedPage = () => loaded;
+    await client.atOneMoment(cachedPage);
     const stuckPage = () => client.get('default', 'k').then(() => new Promise(() => undefined));
     client.live(stuckPage).subscribe();
     await sleep(11_000);
     expect(warnings).toEqual([
       expect.stringMatching(/deleteMany of topic default was called within a transaction.*tx\.find/),
+      expect.stringMatching(/"cachedPage" of atOneMoment has returned without an answered read/),
       expect.stringMatching(/"stuckPage" has not returned after 10 seconds/),
     ]);
   }),
@@ -417,5 +421,30 @@ test(
     const [left, right] = await client.atOneMoment(() => Promise.all([getOf(client)('left'), getOf(client)('right')]));
     expect(right).toBe(left);
     expect(Object.keys(await heldSecondsOf([node])).filter((name) => name.endsWith('client'))).toEqual([]);
+  }),
+);
+
+test(
+  'a reader in another region gets one moment of topics that are busy in their home',
+  onSeededNodes(async (cluster) => {
+    const [eu] = await cluster.start({ nodes: 1, args: ['--region=eu'], views: VIEWS });
+    const writer = await keepWriting(await connect([eu]));
+    const au = cluster.launch('far', 1, ['--region=au', cluster.join(0)], VIEWS);
+    await cluster.ready();
+    const isHostedFar = async () =>
+      (await call<Cluster>(au, '/v1/cluster')).topics.every(
+        ({ name, partitions }) => name !== 'right' || partitions.every(({ hosts }) => hosts.includes(2)),
+      );
+    await untilTrue('the views in au', isHostedFar);
+    const client = await connect([au]);
+    const acknowledged = writer.written - 1;
+    const [left, ...others] = await client.atOneMoment(async () => {
+      const first = await getOf(client)('left');
+      // The far replicas fall behind, and catch up, while the function runs.
+      cluster.delay(au, 300);
+      await sleep(500);
+      return [first, await getOf(client)('right'), (await client.view<{ n: number }>('total').get('all'))!.n];
+    });
+    expect([left! >= acknowledged, others]).toEqual([true, [left, left]]);
   }),
 );

@@ -171,8 +171,9 @@ export class LiveQuery<Result> implements RunOwner, Runnable {
     const overtaking = this.plan.kind === 'pinned' ? this.plan.overtaking : null;
     if (overtaking !== null) run.pin = await overtaking.pin(this.notBefore);
     await run.fetchAhead(this.lastRun!);
-    // A read that has failed may be one that the function no longer makes.
-    const mayRun = run.passingFailure !== null || (await run.moment(this.notBefore)) !== null;
+    // A read that has failed may be one that the function no longer makes, but a lost pin fails all reads.
+    const failure = run.passingFailure?.error;
+    const mayRun = failure ? failure.code !== 'pin-lost' : (await run.moment(this.notBefore)) !== null;
     if (!mayRun || overtaking?.keepsHold !== true || this.isClosed) run.pin?.hold?.release();
     if (this.isClosed) return;
     if (mayRun) return this.enterLane(run, this.cause!);

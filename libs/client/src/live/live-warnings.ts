@@ -49,6 +49,13 @@ export class LiveWarnings {
     );
   }
 
+  noReadAtOneMoment(read: () => unknown): void {
+    this.warn(
+      `the function ${nameOf(read)} of atOneMoment has returned without an answered read of the client`,
+      'its result may mix moments. Await each read, and read with the client directly, not through a cache or a loader',
+    );
+  }
+
   private warn(what: string, advice: string): void {
     if (this.told.has(what)) return;
     this.told.add(what);

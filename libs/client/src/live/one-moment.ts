@@ -48,6 +48,11 @@ class PinnedRun implements Run {
     private readonly expected: readonly string[],
   ) {}
 
+  /** Whether a read has got as far as the pin. */
+  get hasAnswer(): boolean {
+    return this.pinnedMs < Infinity;
+  }
+
   readsOf(client: SharedWatches): ViewReads {
     if (client === this.client) return followedReads((read) => outsideRuns(() => this.answer(read)));
     this.spoil({ kind: 'unpinnable', why: 'the function reads with several clients' });
@@ -116,7 +121,7 @@ export class OneMoment {
 
   /** See `TidelineClient.atOneMoment`. */
   async run<Result>(read: () => Result, options: AtOneMomentOptions): Promise<Awaited<Result>> {
-    const { pins, reader } = this.client.parts;
+    const { pins, reader, warnings } = this.client.parts;
     const { views = [], timeoutMs = reader.options.timeoutMs } = options;
     if (typeof read !== 'function')
       throw badOption('atOneMoment takes a function, as atOneMoment(() => users.get(id)), and not its result');
@@ -139,6 +144,7 @@ export class OneMoment {
       this.learn(text, run.views);
       if (flaw === null) {
         if (outcome.status === 'rejected') throw outcome.reason;
+        if (!run.hasAnswer) warnings.noReadAtOneMoment(read);
         return await outcome.value;
       }
       if (flaw.kind === 'unpinnable') return this.proven(read, leftMs, flaw.why);

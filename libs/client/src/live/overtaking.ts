@@ -66,7 +66,8 @@ export class Overtaking {
   /** Says why no run has had one moment, and what to change. */
   get advice(): string {
     const clients = new Set(Array.from(this.watches, (watch) => watch.watches));
-    if (![...clients].every(({ parts }) => parts.pins.areOffered)) return 'upgrade all nodes to 0.7.0 or later';
+    if (![...clients].every(({ parts }) => parts.pins.areOffered))
+      return 'upgrade all nodes and gateways to 0.7.0 or later';
     if (this.runMs > PIN_MS)
       return `its function takes over ${PIN_MS / 1000} seconds, and makes other reads in each run. Make all reads before the slow work`;
     if (this.pinFailure !== null) return `the cluster has kept no moment for it, since ${this.pinFailure}`;

@@ -1,5 +1,6 @@
 import { LEVEL_OF, type Scheduler } from '#kernel';
 import { gatewayServiceV1 } from '#wire';
+import type { GatewayPool } from '../routing/gateway-pool.js';
 import type { GatewayRouter } from '../routing/gateway-router.js';
 import { tick, type AnswerTimes } from './moments.js';
 
@@ -29,6 +30,7 @@ export class Pins {
 
   constructor(
     private readonly router: GatewayRouter,
+    private readonly pool: Pick<GatewayPool, 'lowestLevel'>,
     private readonly scheduler: Scheduler,
   ) {}
 
@@ -36,9 +38,9 @@ export class Pins {
     return this.router.description?.clusterId ?? '';
   }
 
-  /** Whether all nodes of the cluster know pins. */
+  /** Whether all nodes of the cluster know pins, and so do the client's gateways. */
   get areOffered(): boolean {
-    return (this.router.description?.level ?? 0) >= LEVEL_OF.pins;
+    return Math.min(this.router.description?.level ?? 0, this.pool.lowestLevel) >= LEVEL_OF.pins;
   }
 
   /** Resolves with a pin that was asked for after this tick. It may lack some views: see `gatewayServiceV1.pin`. */

@@ -223,6 +223,12 @@ export class GatewayPool {
     return candidates[randomBelow(this.options.rng, candidates.length)];
   }
 
+  /** The lowest level of the connected gateways. A separate gateway is no node, so the cluster's level may be higher. */
+  get lowestLevel(): number {
+    const open = [...this.byAddress.values()].filter(({ isOpen }) => isOpen);
+    return Math.min(...open.map(({ connection }) => connection!.level));
+  }
+
   close(): void {
     this.closed = true;
     for (const gateway of this.byAddress.values()) gateway.close();
