@@ -182,12 +182,12 @@ export class TidelineClient {
     const pins = new Pins(this.router, this.pool, scheduler);
     this.watches = new SharedWatches({ router: this.router, rng, reader: this.reader, warnings, pins });
     this.liveQueries = new LiveQueries({ clock, scheduler, rng, warnings });
-    this.oneMoment = new OneMoment(this.watches, this.liveQueries, rng);
     const needLevel = async (level: number, what: string): Promise<void> =>
       this.cluster.level >= level ? undefined : this.untilLevel(level, what);
     const parts = { client: this, router: this.router, writer: this.writer, clock, rng, timeoutMs, needLevel };
     const level = (): number => this.cluster.level;
     this.transactions = new Transactions({ ...parts, scheduler, reader: this.reader, level, checkOperators });
+    this.oneMoment = new OneMoment(this.watches, this.liveQueries, this.transactions, rng);
     this.rounds = new KeyRounds({ ...parts, beforeWrite: (topic, key) => this.transactions.refuseBypass(topic, key) });
   }
 
@@ -459,7 +459,7 @@ export class TidelineClient {
    * - The reads are linearizable, whatever their options say. A result or an error counts only if all reads of its run held at one moment;
    *   otherwise the function runs again. A read that a run repeats gets the same answer.
    * - The proof costs one request for each view, which the client's queries share, and none for a single read of one partition. Once writers
-   *   overtake a run, the next ones read as `atOneMoment` does. After five seconds without a result, the process gets a warning.
+   *   overtake a run, the next ones read as `atOneMoment` does. If that has failed for five seconds, the process gets a warning.
    * - Writes, transactions, reads of the log or the archive, streams and another `live` are refused within the function.
    * - Each subscription has its own runs, one at a time and in the subscriber's async context. Changes that come meanwhile share one run.
    * - The live queries of a client share one watch of each view, and the answers to equal reads. After a failover, a split or a new version
@@ -489,7 +489,8 @@ export class TidelineClient {
    * - If a view comes from another Kafka, the function reads with several clients, or a node is older than 0.7.0, the call proves its result
    *   as `live` does. It fails if the data keep changing.
    *
-   * Errors: the function's own · `pin-lost` (the message says why no moment was had) · `bad-option` · as `get`
+   * Errors: the function's own · `timeout` (the message says why no moment was found) · `pin-lost` (the function has read too late) ·
+   * `bad-request` within a transaction · `bad-option` · as `get`
    */
   atOneMoment<Result>(read: () => Result, options: AtOneMomentOptions = {}): Promise<Awaited<Result>> {
     return this.oneMoment.run(read, options);

@@ -106,7 +106,7 @@ export const ERROR_CODES = {
   'node-up': rejected(409, 'the node is up'),
   'majority-lost': rejected(409, 'most replicas of a partition would be given up'),
   'learner-lagging': retry(409, 'the learner is too far behind to be promoted'),
-  'pin-lost': rejected(409, 'the reads could not be made at one moment'),
+  'pin-lost': rejected(409, 'the moment at which a function reads is not kept any more'),
   'too-slow': retry(503, 'the reader did not keep up and was dropped; resume from the last position'),
   'connection-lost': unknown(504, 'the connection ended before the answer came'),
   timeout: unknown(504, 'no answer in time; the outcome is not known'),

@@ -51,7 +51,9 @@ export class Bank {
     const accounts = this.client.view<number>(this.topics.accounts);
     const balances = await this.client.atOneMoment(async () => [
       await accounts.get(ACCOUNTS[0]),
-      ...(await accounts.find()).entries.flatMap(({ key, value }) => (key === ACCOUNTS[0] ? [] : value)),
+      ...(await accounts.find({ prefix: 'account-' })).entries.flatMap(({ key, value }) =>
+        key === ACCOUNTS[0] ? [] : value,
+      ),
     ]);
     expect([balances.length, balances.reduce((sum, each) => sum! + each!)]).toEqual([ACCOUNTS.length, 0]);
   };

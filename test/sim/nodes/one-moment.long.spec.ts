@@ -21,6 +21,7 @@ const VIEWS = `
   export const rows = table(left).aggregate({ rows: count() }).view({ name: 'rows', version: 1 });
   export const total = table(right).aggregate({ n: sum((n) => n) }).view({ name: 'total', version: 1 });
   export const last = fold(taps, { name: 'last', version: 1, initial: 0, on: { tap: (_, n) => n } });`;
+const ORDERS = `export const orders = topic('orders', { value: z.object({ n: z.int() }), partitions: 2, postgres: { table: 'orders' } });`;
 
 const connect = (nodes: readonly SeededNode[], token?: string) =>
   TidelineClient.connect({ addresses: nodes.map(({ nativeAddress }) => nativeAddress), ...(token && { token }) });
@@ -92,8 +93,10 @@ test(
       /function of atOneMoment cannot write/,
     );
     await expect(client.atOneMoment(client.get('default', 'k') as never)).rejects.toThrow(/takes a function/);
-    for (const options of [{ views: 'default' }, { views: [1] }, { timeoutMs: 0 }])
+    for (const options of [{ views: 'default' }, { views: [1] }, { timeoutMs: 0 }, { signal: null }])
       await expect(client.atOneMoment(() => 1, options as never)).rejects.toMatchObject({ code: 'bad-option' });
+    const inTransaction = client.transaction(() => client.atOneMoment(() => client.get('default', 'k')));
+    await expect(inTransaction).rejects.toThrow(/cannot be part of a transaction/);
     expect(await client.atOneMoment(() => client.atOneMoment(() => client.get('default', 'k')))).toBeNull();
   }),
 );
@@ -373,8 +376,7 @@ test(
   onLevel(LEVEL_OF.pins - 1, async (cluster) => {
     const { database } = cluster.simulation;
     database.createTable('orders');
-    const followed = `export const orders = topic('orders', { value: z.object({ n: z.int() }), partitions: 2, postgres: { table: 'orders' } });`;
-    const { node, client } = await startOneNode(cluster, { views: VIEWS + followed, args: [POSTGRES] });
+    const { node, client } = await startOneNode(cluster, { views: VIEWS + ORDERS, args: [POSTGRES] });
     await keepWriting(client);
     const get = getOf(client);
     const [left, right] = await client.atOneMoment(async () => [
@@ -446,5 +448,45 @@ test(
       return [first, await getOf(client)('right'), (await client.view<{ n: number }>('total').get('all'))!.n];
     });
     expect([left! >= acknowledged, others]).toEqual([true, [left, left]]);
+  }),
+);
+
+test(
+  'while PostgreSQL is down, its readers get that reason, and a call of the same function that needs no table gets its answer',
+  onSeededNodes(async (cluster) => {
+    const { database } = cluster.simulation;
+    database.createTable('orders');
+    const { node, client } = await startOneNode(cluster, { views: VIEWS + ORDERS, args: [POSTGRES] });
+    const get = getOf(client);
+    const route = (withOrders: boolean) =>
+      client.atOneMoment(async () => [await get('left'), withOrders && (await get('orders'))]);
+    await untilTrue('the copy', () => route(true).then(Boolean, () => false));
+    await keepWriting(client);
+    database.crash();
+    database.isDown = true;
+    await expect(route(true)).rejects.toMatchObject({
+      retriable: true,
+      message: expect.stringMatching(/intake .* is held up/),
+    });
+    const beganMs = performance.now();
+    expect(await route(false)).toEqual([expect.any(Number), false]);
+    expect(performance.now() - beganMs).toBeLessThan(3_000);
+    expect((await heldSecondsOf([node]))['left by cluster'] ?? 0).toBeLessThan(0.2);
+  }),
+);
+
+test(
+  'a call outlasts a node that stands still for longer than a moment',
+  onSeededNodes(async (cluster) => {
+    const nodes = await cluster.start({ nodes: 1, views: VIEWS });
+    const client = await TidelineClient.connect({ addresses: [nodes[0].nativeAddress], timeoutMs: 30_000 });
+    const get = getOf(client);
+    let runs = 0;
+    const read = async () => {
+      await get('left');
+      if (++runs === 1) nodes[0].process!.pause(7_000);
+      return [await get('left', 'other'), await get('left', 'third')];
+    };
+    expect([await client.atOneMoment(read), runs]).toEqual([[null, null], 2]);
   }),
 );

@@ -54,7 +54,8 @@ interface Hold {
   /** Resolves when the writes may go on. */
   readonly ended: Promise<void>;
   isOver: boolean;
-  readonly beganMs: number;
+  /** Since when writes wait, by the monotonic clock. It is null while the intake catches up beforehand. */
+  beganMs: number | null;
   readonly releases: (() => Promise<unknown>)[];
   /** The pin, once the hosts have been told of it. */
   told: Pin | null;
@@ -83,7 +84,9 @@ export class PinHolds {
 
   /** Runs the step in which a round appends its records to these topics, but never across a hold. */
   undivided<Result>(topics: readonly string[], append: () => Promise<Result>): Promise<Result> {
-    const hold = this.holdOn(topics);
+    const isHolding = ({ beganMs, gathered }: Hold): boolean =>
+      beganMs !== null && topics.some((topic) => gathered.held.has(topic));
+    const hold = this.running.values().find(isHolding);
     if (hold !== undefined) return hold.ended.then(() => this.undivided(topics, append));
     const appended = append();
     const forget = (): boolean => this.appending.delete(appended);
@@ -129,16 +132,12 @@ export class PinHolds {
     for (const { waiters } of this.waiting.splice(0)) for (const { reject } of waiters) reject(error);
   }
 
-  private holdOn(topics: Iterable<string>): Hold | undefined {
-    for (const hold of this.running) for (const topic of topics) if (hold.gathered.held.has(topic)) return hold;
-    return undefined;
-  }
-
   /** Returns the time until the requests may have their hold. It is Infinity while another hold is in their way. */
   private leftMsOf(gathered: Gathered): number {
     const needsIntake = hasIntake(gathered);
-    const isIntakeTaken = needsIntake && [...this.running].some((hold) => hasIntake(hold.gathered));
-    if (isIntakeTaken || this.holdOn(gathered.held) !== undefined) return Infinity;
+    const isInTheWay = ({ gathered: other }: Hold): boolean =>
+      (needsIntake && hasIntake(other)) || !other.held.isDisjointFrom(gathered.held);
+    if (this.running.values().some(isInTheWay)) return Infinity;
     const freeAtMs = Math.max(this.budget.freeAtMs(gathered.held), needsIntake ? this.intakeRestEndMs : -Infinity);
     return freeAtMs - this.parts.time.clock.monotonicMs();
   }
@@ -161,9 +160,10 @@ export class PinHolds {
   private async attempt(gathered: Gathered): Promise<string> {
     const { time, views } = this.parts;
     const { promise: ended, resolve: open } = Promise.withResolvers<void>();
-    const beganMs = time.clock.monotonicMs();
-    const hold: Hold = { id: randomUUID(), gathered, ended, isOver: false, beganMs, releases: [], told: null };
+    const hold: Hold = { id: randomUUID(), gathered, ended, isOver: false, beganMs: null, releases: [], told: null };
     this.running.add(hold);
+    if (gathered.held.size > 0 && hasIntake(gathered)) await this.drainAhead(hold);
+    hold.beganMs = time.clock.monotonicMs();
     // The reasons name no topic, since the readers who share a hold may not know each other's.
     let failure = 'the writes could not be held in time, because a node is slow or away' as string | null;
     const collected = this.collect(hold).then(
@@ -186,6 +186,17 @@ export class PinHolds {
     return hold.id;
   }
 
+  /** The intake catches up before any write is held, so that no write waits for a backlog or for a database that stands still. */
+  private async drainAhead(hold: Hold): Promise<void> {
+    const { name: topic } = hold.gathered.topics.find(isFollowed)!;
+    try {
+      await this.parts.views.drainIntake!({ topic, timeoutMs: INTAKE_MS_MAX, isForwarded: false });
+    } catch {
+      this.end(hold);
+      throw pinLost("PostgreSQL's intake has not caught up in time");
+    }
+  }
+
   private end(hold: Hold): void {
     const { gathered, beganMs, releases } = hold;
     const { time, noteHeld } = this.parts;
@@ -194,8 +205,9 @@ export class PinHolds {
     this.running.delete(hold);
     for (const release of releases) release().catch(() => undefined);
     if (hasIntake(gathered)) this.intakeRestEndMs = nowMs + INTAKE_REST_MS;
-    this.budget.spend(gathered.held, { heldMs: nowMs - beganMs, nowMs });
-    noteHeld(gathered.held, nowMs - beganMs);
+    const heldMs = nowMs - (beganMs ?? nowMs);
+    this.budget.spend(gathered.held, { heldMs, nowMs });
+    noteHeld(gathered.held, heldMs);
     this.beginDue();
   }
 

@@ -1,13 +1,9 @@
-import { TidelineError, isTidelineError, pause, retryDelayMs, toTidelineError, type Rng } from '#kernel';
+import { TidelineError, pause, retryDelayMs, type Rng } from '#kernel';
 import { isDeclaredTopic, isDerivedView, isView, nameOfView, type DeclaredTopic, type ViewType } from '#views';
-import { PIN_MS } from '#wire';
 import type { ViewOfRows } from '../typed-view.js';
-import type { ViewReader } from '../view-reader.js';
-import { currentRun, outsideRuns, withinRun, type Run } from './current-run.js';
-import { followedReads, type FollowedRead, type ViewReads } from './followed-reads.js';
+import { currentRun, withinRun } from './current-run.js';
 import type { LiveQueries } from './live-queries.js';
-import { tick } from './moments.js';
-import type { Pin } from './pins.js';
+import { PinnedRun } from './pinned-run.js';
 import type { SharedWatches } from './shared-watches.js';
 
 export interface AtOneMomentOptions {
@@ -21,92 +17,8 @@ const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const FUNCTIONS_MAX = 1_000;
 /** A function's earlier views are pinned for this long after it has last read them, and only the latest so many. */
 const LEARNED = { ms: 60_000, viewsMax: 32 };
+const FURTHER_VIEWS = 'the function has read a further view in each run. Name its views in the option views';
 const RETRY_MS = { minMs: 2, maxMs: 200 };
-
-/** Why the outcome of a run does not count. */
-type Flaw =
-  /** The function has read a view that its pin lacks. The next pin has it. */
-  | { readonly kind: 'further-view' }
-  /** The pin could not be made, or has ended. */
-  | { readonly kind: 'no-pin'; readonly error: TidelineError }
-  /** No pin can have all reads of the function. */
-  | { readonly kind: 'unpinnable'; readonly why: string };
-
-/** One call of the function of `atOneMoment`. Its first read asks for the pin, together with the other reads of that turn. */
-class PinnedRun implements Run {
-  readonly of = 'atOneMoment';
-  isRunning = true;
-  flaw: Flaw | null = null;
-  /** The views that the function has read. */
-  readonly views = new Set<string>();
-  /** When the pin arrived, by the monotonic clock. */
-  pinnedMs = Infinity;
-  private pinning: Promise<{ pin: Pin; asked: ReadonlySet<string>; reader: ViewReader }> | null = null;
-
-  constructor(
-    private readonly client: SharedWatches,
-    private readonly expected: readonly string[],
-  ) {}
-
-  /** Whether a read has got as far as the pin. */
-  get hasAnswer(): boolean {
-    return this.pinnedMs < Infinity;
-  }
-
-  readsOf(client: SharedWatches): ViewReads {
-    if (client === this.client) return followedReads((read) => outsideRuns(() => this.answer(read)));
-    this.spoil({ kind: 'unpinnable', why: 'the function reads with several clients' });
-    return client.parts.reader;
-  }
-
-  private async answer<Value>(read: FollowedRead<Value>): Promise<Value> {
-    const { view } = read;
-    this.views.add(view);
-    const { pin, asked, reader } = await (this.pinning ??= this.pin());
-    if (pin.views.has(view))
-      return read
-        .ask(reader, () => undefined)
-        .catch((error: unknown) => {
-          if (isTidelineError(error, 'pin-lost')) this.spoil({ kind: 'no-pin', error });
-          throw error;
-        });
-    const flaw: Flaw = asked.has(view)
-      ? { kind: 'unpinnable', why: `view ${view} comes from another Kafka` }
-      : { kind: 'further-view' };
-    try {
-      // The function goes on with the present data, so that one run finds all its views.
-      const value = await read.ask(this.client.parts.reader, () => undefined);
-      this.spoil(flaw);
-      return value;
-    } catch (error) {
-      // These two refusals tell nothing of the data, and so fit every moment.
-      if (!isTidelineError(error, 'forbidden') && !isTidelineError(error, 'unknown-view')) this.spoil(flaw);
-      throw error;
-    }
-  }
-
-  private async pin(): Promise<{ pin: Pin; asked: ReadonlySet<string>; reader: ViewReader }> {
-    const { pins, reader } = this.client.parts;
-    const { clock, scheduler } = reader.options;
-    const notBefore = tick();
-    await new Promise<void>((resolve) => scheduler.defer(resolve));
-    const asked = new Set([...this.expected, ...this.views]);
-    try {
-      const pin = await pins.pin(asked, notBefore);
-      this.pinnedMs = clock.monotonicMs();
-      return { pin, asked, reader: reader.at(pin) };
-    } catch (thrown) {
-      const error = toTidelineError(thrown);
-      this.spoil({ kind: 'no-pin', error });
-      throw error;
-    }
-  }
-
-  /** A read that ends after the function has returned is no part of its result. */
-  private spoil(flaw: Flaw): void {
-    if (this.isRunning && (this.flaw === null || this.flaw.kind === 'further-view')) this.flaw = flaw;
-  }
-}
 
 /** The calls of `atOneMoment` of one client. */
 export class OneMoment {
@@ -116,55 +28,45 @@ export class OneMoment {
   constructor(
     private readonly client: SharedWatches,
     private readonly live: LiveQueries,
+    private readonly transactions: { readonly isWithinFunction: boolean },
     private readonly rng: Rng,
   ) {}
 
   /** See `TidelineClient.atOneMoment`. */
   async run<Result>(read: () => Result, options: AtOneMomentOptions): Promise<Awaited<Result>> {
     const { pins, reader, warnings } = this.client.parts;
-    const { views = [], timeoutMs = reader.options.timeoutMs } = options;
     if (typeof read !== 'function')
       throw badOption('atOneMoment takes a function, as atOneMoment(() => users.get(id)), and not its result');
-    if (!(typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX))
-      throw badOption(`timeoutMs is ${timeoutMs}; 1 to 2^31 − 1 is allowed`);
-    const own = new Set(Array.isArray(views) ? views.map(nameOf) : [nameOf(undefined)]);
+    const { views, timeoutMs = reader.options.timeoutMs } = checked(options);
     if (currentRun() !== undefined) return await read();
+    if (this.transactions.isWithinFunction)
+      throw new TidelineError(
+        'bad-request',
+        'atOneMoment cannot be part of a transaction, whose commit would not check its reads: read with tx, or call it before the transaction',
+      );
+    if (!pins.areOffered) return this.proven(read, timeoutMs, 'the cluster has nodes from before 0.7.0');
     const { clock, scheduler } = reader.options;
     const endMs = clock.monotonicMs() + timeoutMs;
-    if (!pins.areOffered) return this.proven(read, timeoutMs, 'the cluster has nodes from before 0.7.0');
     const text = String(read);
-    let guessed = this.learnedOf(text);
+    const known = new Set(views);
     for (let losses = 0; ;) {
-      const run = new PinnedRun(this.client, [...own, ...guessed]);
+      const run = new PinnedRun(this.client, { known, guessed: this.learnedOf(text) });
       const [outcome] = await Promise.allSettled([(async () => withinRun(run, read))()]);
       run.isRunning = false;
       const { flaw } = run;
-      const leftMs = endMs - clock.monotonicMs();
-      for (const view of run.views) own.add(view);
-      this.learn(text, run.views);
       if (flaw === null) {
+        this.learn(text, run.views);
         if (outcome.status === 'rejected') throw outcome.reason;
         if (!run.hasAnswer) warnings.noReadAtOneMoment(read);
         return await outcome.value;
       }
+      const leftMs = endMs - clock.monotonicMs();
+      for (const view of run.views) known.add(view);
+      if (flaw.kind === 'failed') throw flaw.error;
       if (flaw.kind === 'unpinnable') return this.proven(read, leftMs, flaw.why);
-      if (flaw.kind === 'further-view') {
-        if (leftMs <= 0)
-          throw noMoment('the function has read a further view in each run: name its views in the option views');
-        continue;
-      }
-      if (clock.monotonicMs() - run.pinnedMs > PIN_MS)
-        throw noMoment(
-          `a moment lasts ${PIN_MS / 1000} seconds, and the function has read after that. Make all reads before the slow work`,
-        );
-      // A view that only an earlier call has read may have halted since.
-      const hasGuessed = guessed.some((view) => !own.has(view));
-      if (flaw.error.code !== 'pin-lost') {
-        if (!hasGuessed) throw flaw.error;
-        this.learned.delete(text);
-        guessed = [];
-      } else if (leftMs <= 0) throw noMoment(flaw.error.message, flaw.error);
-      else await pause(scheduler, retryDelayMs(losses++, { ...RETRY_MS, rng: this.rng }));
+      if (flaw.kind === 'wrong-guess') this.learned.delete(text);
+      else if (leftMs <= 0) throw noMoment(flaw.kind === 'lost' ? flaw.error.message : FURTHER_VIEWS);
+      if (flaw.kind === 'lost') await pause(scheduler, retryDelayMs(losses++, { ...RETRY_MS, rng: this.rng }));
     }
   }
 
@@ -174,7 +76,7 @@ export class OneMoment {
     const ending = new AbortController();
     const { promise, resolve, reject } = Promise.withResolvers<Awaited<Result>>();
     const cancel = scheduler.after(Math.max(0, timeoutMs), () =>
-      reject(noMoment(`${why}, so it needs a moment without changes, and there was none in time`)),
+      reject(noMoment(`${why}, so it needs a moment without changes, and there was none`)),
     );
     this.live.stream(read, { signal: ending.signal }).subscribe({
       next: resolve,
@@ -212,5 +114,15 @@ const nameOf = (view: unknown): string => {
   throw badOption('views is a list of names, declared topics, projections and derived views');
 };
 
-const noMoment = (why: string, cause?: TidelineError): TidelineError =>
-  new TidelineError('pin-lost', `atOneMoment could not read at one moment: ${why}`, { cause });
+/** @throws TidelineError `bad-option` */
+const checked = (options: AtOneMomentOptions | null): { views: string[]; timeoutMs: number | undefined } => {
+  const { views = [], timeoutMs, ...others } = options ?? {};
+  const [other] = Object.keys(others);
+  if (other !== undefined) throw badOption(`atOneMoment has no option ${other}; there are views and timeoutMs`);
+  if (timeoutMs !== undefined && !(typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX))
+    throw badOption(`timeoutMs is ${timeoutMs}; 1 to 2^31 − 1 is allowed`);
+  return { views: Array.isArray(views) ? views.map(nameOf) : [nameOf(undefined)], timeoutMs };
+};
+
+const noMoment = (why: string): TidelineError =>
+  new TidelineError('timeout', `atOneMoment has found no moment in time: ${why}`, { outcome: 'rejected' });

@@ -185,9 +185,14 @@ export class Transactions {
     );
   }
 
+  /** Whether the caller is part of a transaction's function. */
+  get isWithinFunction(): boolean {
+    return this.nesting.current !== null;
+  }
+
   /** A caller of `deleteMany` within a transaction expects the rows to stay if that transaction fails, and they do not. */
   warnOfDeleteMany(topic: string): void {
-    if (this.nesting.current === null || this.warnedTopics.has(topic)) return;
+    if (!this.isWithinFunction || this.warnedTopics.has(topic)) return;
     this.warnedTopics.add(topic);
     process.emitWarning(
       `deleteMany of topic ${topic} was called within a transaction, but is no part of it: the rows are gone even if the transaction fails. ` +
