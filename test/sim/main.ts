@@ -7,6 +7,7 @@ import { MUTANTS, copyWithMutant, type MutantName, type Replacement } from './mu
 import { DEPLOY_MUTANTS } from './nodes/deploys/mutants.js';
 import { FOLLOW_MUTANTS } from './nodes/follow/mutants.js';
 import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
+import { MOMENT_MUTANTS } from './nodes/moments/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
 import { OUTLET_MUTANTS } from './nodes/outlet/mutants.js';
 import { PUBLISH_MUTANTS } from './nodes/publish/mutants.js';
@@ -33,6 +34,7 @@ npm run sim -- --publish --seeds 50                      whole nodes that publis
 npm run sim -- --time --seeds 50                         whole nodes whose streams have delayed producers
 npm run sim -- --restarts --seeds 50 [--only kill]       whole nodes that resume their views from cache files
 npm run sim -- --deploys --seeds 50 [--only kill]        whole nodes that take releases under load
+npm run sim -- --moments --seeds 50 [--only split]       whole nodes that are read at one moment beside busy writers
 npm run sim -- --verify --seeds 50 [--only snapshot]     a whole node whose files are harmed, and what verify says of them
 
 --keep-going continues after a failure, which the exit code still reports. --quiet prints no progress.`;
@@ -63,6 +65,7 @@ const { values: options } = optionsOrExit(USAGE, {
     time: { type: 'boolean', default: false },
     restarts: { type: 'boolean', default: false },
     deploys: { type: 'boolean', default: false },
+    moments: { type: 'boolean', default: false },
     verify: { type: 'boolean', default: false },
     snapshots: { type: 'boolean', default: false },
     only: { type: 'string' },
@@ -86,7 +89,7 @@ const integerOption = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): n
 const { mutant, scenario } = options;
 /** The kind of run on whole nodes; null for a run of the core. */
 const kind =
-  (['intake', 'outlet', 'follow', 'publish', 'time', 'restarts', 'deploys', 'verify'] as const).find(
+  (['intake', 'outlet', 'follow', 'publish', 'time', 'restarts', 'deploys', 'moments', 'verify'] as const).find(
     (name) => options[name],
   ) ?? (options['whole-nodes'] ? 'nodes' : null);
 const isWhole = kind !== null;
@@ -102,6 +105,7 @@ const mutants: Readonly<Record<string, readonly Replacement[]>> =
         time: TIME_MUTANTS,
         restarts: RESTART_MUTANTS,
         deploys: DEPLOY_MUTANTS,
+        moments: MOMENT_MUTANTS,
         verify: {},
       }[kind];
 if (mutant !== undefined && !Object.hasOwn(mutants, mutant)) reject(`mutants: ${Object.keys(mutants).join(', ')}`);
@@ -111,7 +115,7 @@ if (isWhole && scenario !== undefined) reject('whole nodes have chores instead o
 if (isWhole && options.snapshots) reject('--snapshots is not for whole nodes');
 if (!isWhole && (options.only !== undefined || options.verbose))
   reject(
-    '--only and --verbose need --nodes, --intake, --outlet, --follow, --publish, --time, --restarts, --deploys or --verify',
+    '--only and --verbose need --nodes, --intake, --outlet, --follow, --publish, --time, --restarts, --deploys, --moments or --verify',
   );
 const root = join(import.meta.dirname, '..', '..', '..');
 const copy = mutant === undefined ? null : copyWithMutant(mutants[mutant], root);
@@ -165,6 +169,9 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
   const deploys = (await import(
     join(program, 'nodes', 'deploys', 'run.js')
   )) as typeof import('./nodes/deploys/run.js');
+  const moments = (await import(
+    join(program, 'nodes', 'moments', 'run.js')
+  )) as typeof import('./nodes/moments/run.js');
   const verify = (await import(join(program, 'nodes', 'verify', 'run.js'))) as typeof import('./nodes/verify/run.js');
   const names = {
     nodes: CHORE_NAMES,
@@ -175,6 +182,7 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
     time: time.FAULT_NAMES,
     restarts: restarts.FAULT_NAMES,
     deploys: deploys.FAULT_NAMES,
+    moments: moments.FAULT_NAMES,
     verify: verify.FAULT_NAMES,
   }[kind!];
   const runOne = {
@@ -186,6 +194,7 @@ const runsOfWholeNodes = async (): Promise<Runs> => {
     time: time.runTime,
     restarts: restarts.runRestarts,
     deploys: deploys.runDeploys,
+    moments: moments.runMoments,
     verify: verify.runVerify,
   }[kind!];
   const { only, verbose } = options;

@@ -4,6 +4,7 @@ import { MUTANTS, SCENARIO_MUTANTS, replaceTexts } from './mutants.js';
 import { DEPLOY_MUTANTS } from './nodes/deploys/mutants.js';
 import { FOLLOW_MUTANTS } from './nodes/follow/mutants.js';
 import { INTAKE_MUTANTS } from './nodes/intake/mutants.js';
+import { MOMENT_MUTANTS } from './nodes/moments/mutants.js';
 import { NODE_MUTANTS } from './nodes/mutants.js';
 import { OUTLET_MUTANTS } from './nodes/outlet/mutants.js';
 import { PUBLISH_MUTANTS } from './nodes/publish/mutants.js';
@@ -24,6 +25,7 @@ test.each(
     ...TIME_MUTANTS,
     ...RESTART_MUTANTS,
     ...DEPLOY_MUTANTS,
+    ...MOMENT_MUTANTS,
   }),
 )('the mutant %s applies to the compiled program', (_name, replacements) => {
   expect(() => replaceTexts(replacements, DIST)).not.toThrow();

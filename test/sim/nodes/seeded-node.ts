@@ -4,6 +4,7 @@ import '@nestjs/microservices';
 import '@nestjs/microservices/microservices-module.js';
 import { pbkdf2Sync } from 'node:crypto';
 import { EventEmitter } from 'node:events';
+import { GatewayServices } from '#apps/gateway';
 import { ViewHost } from '#apps/materializer';
 import { LogProcess } from '#apps/raft-log';
 import { StandaloneModule } from '#apps/standalone';
@@ -20,6 +21,7 @@ import {
   exitRejected,
   fatal,
   type Machine,
+  type Metrics,
   type ProcessPort,
 } from '#platform';
 import type { Bookmark } from '#wire';
@@ -60,6 +62,9 @@ export class SeededNode {
   source: MemorySource | null = null;
   /** Null unless its present or last process has `--deploys`. */
   releases: Releases | null = null;
+  /** The gateway and the metrics of its present or last process; null before the first has loaded. */
+  gateway: GatewayServices | null = null;
+  metrics: Metrics | null = null;
   private loader: TextLoader;
   private launch: Omit<Launch, 'name'> = { basePort: 0, args: [], views: '' };
   private signals = new EventEmitter();
@@ -100,6 +105,11 @@ export class SeededNode {
 
   get leadsMetadata(): boolean {
     return this.running && this.log?.node.group(META_GROUP)?.isLeader === true;
+  }
+
+  /** The number of pins that its host of views keeps. */
+  get keptPins(): number {
+    return this.running && this.log !== null ? this.host!['reading'].pins['pins'].size : 0;
   }
 
   /** The running process's own way to change the cluster, for what no seeded door offers. */
@@ -163,6 +173,8 @@ export class SeededNode {
       scheduler: process.scheduler,
     });
     this.log = app.get(LogProcess);
+    this.gateway = app.get(GatewayServices);
+    this.metrics = platform.metrics;
     const host: ViewHost = app.get(ViewHost);
     this.host = host;
     watchAssertions(host, (failure) => this.simulation.fail(failure));
