@@ -162,8 +162,8 @@ export class LocalLogNode implements LogNode, LocalNode {
     return this.holds.pass(group, batch, () => toPromise((done) => this.group(group).append(batch, options, done)));
   }
 
-  async holdAppends(group: GroupId, key: Buffer, isHeld: boolean): Promise<void> {
-    if (isHeld) await this.holds.hold(group, key);
+  async holdAppends(group: GroupId, key: Buffer, isHeld: boolean, msMax?: number): Promise<void> {
+    if (isHeld) await this.holds.hold(group, key, msMax);
     else this.holds.release(group, key);
   }
 

@@ -9,14 +9,18 @@ const HOLDS_MAX = 64;
 
 /** The calls of a writer that reads entries and then writes under their versions, and whom other writers keep overtaking. */
 export interface HoldCalls {
-  /** Resolves once the leader has committed the earlier appends, and delays later ones until a batch begins with a record of this key. */
-  hold(target: Target, key: Buffer): Promise<void>;
+  /**
+   * Resolves once the leader has committed the earlier appends, and delays later ones until a batch begins with a record of this key.
+   * With `msMax`, the leader ends the hold sooner than after HOLD_MS_MAX.
+   */
+  hold(target: Target, key: Buffer, msMax?: number): Promise<void>;
   /** Ends a hold whose writer has appended nothing. */
   release(target: Target, key: Buffer): Promise<void>;
 }
 
 interface Hold {
   readonly key: Buffer;
+  readonly msMax: number;
   readonly grant: () => void;
 }
 
@@ -48,12 +52,12 @@ export class AppendHolds {
   }
 
   /** See `HoldCalls.hold`. */
-  hold(group: GroupId, key: Buffer): Promise<void> {
+  hold(group: GroupId, key: Buffer, msMax = HOLD_MS_MAX): Promise<void> {
     const held = this.held.get(group) ?? { holds: [], delayed: [], cancelTimeout: () => undefined };
     if (held.holds.length >= HOLDS_MAX) return Promise.resolve();
     this.held.set(group, held);
     return new Promise((grant) => {
-      if (held.holds.push({ key: Buffer.from(key), grant }) === 1) this.grantFirst(group, held);
+      if (held.holds.push({ key: Buffer.from(key), msMax, grant }) === 1) this.grantFirst(group, held);
     });
   }
 
@@ -71,8 +75,8 @@ export class AppendHolds {
   }
 
   private grantFirst(group: GroupId, held: HeldGroup): void {
-    const [{ key, grant }] = held.holds;
-    held.cancelTimeout = this.scheduler.after(HOLD_MS_MAX, () => this.release(group, key));
+    const [{ key, msMax, grant }] = held.holds;
+    held.cancelTimeout = this.scheduler.after(Math.min(msMax, HOLD_MS_MAX), () => this.release(group, key));
     Promise.resolve(this.lastAppends.get(group)).then(() => grant(), grant);
   }
 

@@ -65,7 +65,7 @@ export interface LogNode {
   /** Appends a fence or a birth, unless the log has it, and resolves once it is committed. */
   split(group: GroupId, step: SplitStep): Promise<FencePoint>;
   /** Begins or ends a hold, as `HoldCalls` describes. */
-  holdAppends(group: GroupId, key: Buffer, isHeld: boolean): Promise<void>;
+  holdAppends(group: GroupId, key: Buffer, isHeld: boolean, msMax?: number): Promise<void>;
   producers(group: GroupId): Promise<readonly ActiveProducer[]>;
   /** The open transactions of the groups that this node leads. */
   openTransactions(): Promise<readonly (OpenTransaction & { readonly group: GroupId })[]>;

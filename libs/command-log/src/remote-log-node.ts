@@ -129,8 +129,8 @@ export class RemoteLogNode implements LogNode {
     return this.call(logServiceV1.split, { group, ...step });
   }
 
-  holdAppends(group: GroupId, key: Buffer, isHeld: boolean): Promise<void> {
-    return this.call(logServiceV1.holdAppends, { group, key, isHeld });
+  holdAppends(group: GroupId, key: Buffer, isHeld: boolean, msMax?: number): Promise<void> {
+    return this.call(logServiceV1.holdAppends, { group, key, isHeld, ...(msMax !== undefined && { msMax }) });
   }
 
   producers(group: GroupId): ReturnType<LogNode['producers']> {

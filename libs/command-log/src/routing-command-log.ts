@@ -172,7 +172,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
   });
 
   readonly holds: HoldCalls = {
-    hold: (target, key) => this.holdAppends(target, key, true),
+    hold: (target, key, msMax) => this.holdAppends(target, key, true, msMax),
     release: (target, key) => this.holdAppends(target, key, false),
   };
 
@@ -392,8 +392,10 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
     });
   }
 
-  private holdAppends(target: Target, key: Buffer, isHeld: boolean): Promise<void> {
-    return this.calls.attempt(target, this.attemptTimeoutMs, (node, group) => node.holdAppends(group, key, isHeld));
+  private holdAppends(target: Target, key: Buffer, isHeld: boolean, msMax?: number): Promise<void> {
+    return this.calls.attempt(target, this.attemptTimeoutMs, (node, group) =>
+      node.holdAppends(group, key, isHeld, msMax),
+    );
   }
 
   transferLeadership(target: Target, to: NodeId): Promise<void> {

@@ -205,7 +205,8 @@ export class PinHolds {
     this.running.delete(hold);
     for (const release of releases) release().catch(() => undefined);
     if (hasIntake(gathered)) this.intakeRestEndMs = nowMs + INTAKE_REST_MS;
-    const heldMs = nowMs - (beganMs ?? nowMs);
+    // The leaders have ended the hold by themselves if this process has stood still.
+    const heldMs = Math.min(nowMs - (beganMs ?? nowMs), HELD_MS_MAX);
     this.budget.spend(gathered.held, { heldMs, nowMs });
     noteHeld(gathered.held, heldMs);
     this.beginDue();
@@ -254,7 +255,7 @@ export class PinHolds {
     const { holds, log } = this.parts;
     // No record has this key, so no append ends the hold.
     const key = randomBytes(16);
-    const granted = holds!.hold(place, key);
+    const granted = holds!.hold(place, key, HELD_MS_MAX);
     const release = (): Promise<void> => holds!.release(place, key);
     hold.releases.push(() => granted.then(release, release));
     await granted;

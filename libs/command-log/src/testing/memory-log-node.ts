@@ -218,8 +218,8 @@ export class MemoryLogNode implements LogNode, LocalNode {
     return this.holds.pass(group, batch, () => this.appendNow(group, batch));
   }
 
-  async holdAppends(group: GroupId, key: Buffer, isHeld: boolean): Promise<void> {
-    if (isHeld) await this.holds.hold(group, key);
+  async holdAppends(group: GroupId, key: Buffer, isHeld: boolean, msMax?: number): Promise<void> {
+    if (isHeld) await this.holds.hold(group, key, msMax);
     else this.holds.release(group, key);
   }
 

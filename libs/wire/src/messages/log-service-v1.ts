@@ -178,7 +178,11 @@ export const logServiceV1 = {
   /** Returns the fence or the birth once it is committed. A repeated call gets the same answer. */
   split: requestCall(0x0220, joined(group, splitStep), fencePoint),
   /** Begins or ends a hold on the group's appends (libs/command-log append-holds.ts). It needs LEVEL_OF.scriptReceipts. */
-  holdAppends: requestCall(0x0221, message({ group: groupId, key: bytes, isHeld: bool }), nothing),
+  holdAppends: requestCall(
+    0x0221,
+    joined(message({ group: groupId, key: bytes, isHeld: bool }), optionalField(LEVEL_OF.pins, 'msMax', varint)),
+    nothing,
+  ),
   producers: requestCall(0x020e, group, list(producer)),
   /** The open transactions of the groups that the node leads. It needs LEVEL_OF.transactions. */
   openTransactions: requestCall(0x0222, nothing, list(message({ group: groupId, ...openTransaction }))),
