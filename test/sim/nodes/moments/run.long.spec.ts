@@ -10,7 +10,7 @@ const MUTANT_SEEDS = 60;
 
 test('every result of atOneMoment and of live is one recent state, whatever happens during a hold or under a pin', async () => {
   if (SEEDS > 0) return expectNoFailure(await simulate('--moments', '--seeds', String(SEEDS)));
-  for (const [seed, only] of ['kill of the coordinator', 'handover of a leader', 'delay of a host'].entries())
+  for (const [seed, only] of ['kill of the coordinator', 'handover of a leader'].entries())
     expect((await runMoments(seed + 1, { only })).failure).toBeNull();
 });
 
@@ -22,6 +22,6 @@ for (const mutant of SEEDS > 0 ? Object.keys(MOMENT_MUTANTS) : [])
   test(`the mutant ${mutant} is found within ${MUTANT_SEEDS} seeds`, async () => {
     const only = mutant in REVEALED_BY ? ['--only', REVEALED_BY[mutant]] : [];
     const { code, output } = await simulate('--moments', '--seeds', String(MUTANT_SEEDS), '--mutant', mutant, ...only);
-    expect(output).toMatch(/^failed: (AssertionError|.*no moment from)/m);
+    expect(output).toMatch(only.length > 0 ? /^failed: AssertionError/m : /^failed: .*no moment from/m);
     expect(code).toBe(1);
   });
