@@ -57,6 +57,7 @@ export const MOMENT_MUTANTS = {
 /** The story or the fault that reveals a mutant, unless any seed may. */
 export const REVEALED_BY: Readonly<Record<string, string>> = {
   'rounds-cross-holds': 'a round appends nothing while a hold waits for an earlier round',
+  'hold-ignores-appending-rounds': 'a round appends nothing while a hold waits for an earlier round',
   'late-host-keeps-pin': 'a host that hears of a pin after a later write does not answer at it',
   'view-publishes-unproven-cut': 'a derived view publishes no unproven cut within a round',
   'live-skips-changes-since-pin':
