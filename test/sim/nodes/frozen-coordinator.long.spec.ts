@@ -21,7 +21,10 @@ test(
     const topic = TOPICS.find((name) => !coordinator.leads(name))!;
     const leader = await cluster.leader(topic);
     coordinator.process!.io.defer(
-      () => void coordinator.gateway!.transactions.served.pin({ views: [topic], topics: [topic] }).catch(() => null),
+      () =>
+        void coordinator
+          .gateway!.transactions.served.pin({ views: [topic], topics: [topic], holdsWrites: true })
+          .catch(() => null),
     );
     while (holdsOn(coordinator).every(({ told }) => told === null)) await pause(0.1);
     coordinator.process!.pause(3_000);

@@ -12,12 +12,20 @@ test('a hold is followed by a rest of its own topics only', () => {
   ]);
 });
 
-test('one hold that has met a frozen node costs the readers a second, and a second such hold costs them more', () => {
+test('one hold that has met a frozen node is followed by a short rest, and a second such hold by a long one', () => {
   const budget = new HoldBudget();
   budget.spend(['lots'], { heldMs: 500, nowMs: 500 });
-  expect(budget.freeAtMs(['lots'])).toBe(1_500);
+  expect(budget.freeAtMs(['lots'])).toBe(1_300);
   budget.spend(['lots'], { heldMs: 500, nowMs: 2_000 });
   expect(budget.freeAtMs(['lots'])).toBe(10_000);
+});
+
+test("a coordinator's successor pays for a long hold at once, until it has earned its own credit", () => {
+  const budget = new HoldBudget();
+  budget.forfeitCredit(0);
+  budget.spend(['lots'], { heldMs: 500, nowMs: 500 });
+  budget.spend(['bids'], { heldMs: 500, nowMs: 10_500 });
+  expect([budget.freeAtMs(['lots']), budget.freeAtMs(['bids'])]).toEqual([10_000, 11_300]);
 });
 
 test.each([1, 2, 3])(

@@ -19,8 +19,8 @@ import { areEqual, barriersOf, cutOf, isFollowed, placesOf, type CutPlace } from
 
 /** A hold usually ends after three round trips. */
 export const HELD_MS_MAX = 500;
-/** If no write is held, PostgreSQL's intake has this long to append what has committed. */
-const INTAKE_MS_MAX = 1_500;
+/** While no write is held, the leaders have this long to answer, and PostgreSQL's intake to append what has committed. */
+const READY_MS_MAX = 1_500;
 /** The intake rests this long after a pause. Its pause holds no writer, so it needs no budget. */
 const INTAKE_REST_MS = 100;
 const WAITING_MAX = 10_000;
@@ -54,7 +54,7 @@ interface Hold {
   /** Resolves when the writes may go on. */
   readonly ended: Promise<void>;
   isOver: boolean;
-  /** Since when writes wait, by the monotonic clock. It is null while the intake catches up beforehand. */
+  /** Since when writes wait, by the monotonic clock. It is null during `lookAhead`. */
   beganMs: number | null;
   readonly releases: (() => Promise<unknown>)[];
   /** The pin, once the hosts have been told of it. */
@@ -72,6 +72,7 @@ interface Hold {
  */
 export class PinHolds {
   private readonly budget = new HoldBudget();
+  private term: CoordinatorTerm | null = null;
   private intakeRestEndMs = -Infinity;
   /** The oldest first. */
   private waiting: Gathered[] = [];
@@ -99,6 +100,8 @@ export class PinHolds {
   async pin({ views, topics: names, holdsWrites }: Parameters<GroupCalls['pin']>[0]): Promise<string> {
     const topics = await Promise.all(names.map((name) => this.parts.topics.topic(name)));
     const term = await this.parts.terms.current();
+    if (term !== this.term && term.hasPredecessor) this.budget.forfeitCredit(this.parts.time.clock.monotonicMs());
+    this.term = term;
     if (this.waiting.reduce((sum, { waiters }) => sum + waiters.length, 0) >= WAITING_MAX)
       throw new TidelineError('overloaded', `at most ${WAITING_MAX} requests wait for a moment of busy topics`);
     const own = topics
@@ -162,7 +165,7 @@ export class PinHolds {
     const { promise: ended, resolve: open } = Promise.withResolvers<void>();
     const hold: Hold = { id: randomUUID(), gathered, ended, isOver: false, beganMs: null, releases: [], told: null };
     this.running.add(hold);
-    if (gathered.held.size > 0 && hasIntake(gathered)) await this.drainAhead(hold);
+    if (gathered.held.size > 0) await this.lookAhead(hold);
     hold.beganMs = time.clock.monotonicMs();
     // The reasons name no topic, since the readers who share a hold may not know each other's.
     let failure = 'the writes could not be held in time, because a node is slow or away' as string | null;
@@ -170,7 +173,7 @@ export class PinHolds {
       (reason) => void (failure = reason),
       () => undefined,
     );
-    await waitAtMost(time.scheduler, gathered.held.size > 0 ? HELD_MS_MAX : INTAKE_MS_MAX, collected);
+    await waitAtMost(time.scheduler, gathered.held.size > 0 ? HELD_MS_MAX : READY_MS_MAX, collected);
     const reason = failure;
     this.end(hold);
     open();
@@ -186,15 +189,36 @@ export class PinHolds {
     return hold.id;
   }
 
-  /** The intake catches up before any write is held, so that no write waits for a backlog or for a database that stands still. */
-  private async drainAhead(hold: Hold): Promise<void> {
-    const { name: topic } = hold.gathered.topics.find(isFollowed)!;
-    try {
-      await this.parts.views.drainIntake!({ topic, timeoutMs: INTAKE_MS_MAX, isForwarded: false });
-    } catch {
-      this.end(hold);
-      throw pinLost("PostgreSQL's intake has not caught up in time");
-    }
+  /**
+   * The requests may have waited for a second. So before any write is held, the leaders must show that they answer, and the intake
+   * catches up. No write then waits for a node or a database that has stopped meanwhile.
+   */
+  private async lookAhead(hold: Hold): Promise<void> {
+    const { log, views, time } = this.parts;
+    const { topics } = hold.gathered;
+    const topic = topics.find(isFollowed)?.name;
+    const answers = Promise.all([
+      ...this.roundsIn(hold),
+      barriersOf(log, placesOf(topics), READY_MS_MAX),
+      topic && views.drainIntake!({ topic, timeoutMs: READY_MS_MAX, isForwarded: false }),
+    ]);
+    let isReady = false;
+    await waitAtMost(
+      time.scheduler,
+      READY_MS_MAX,
+      answers.then(
+        () => (isReady = true),
+        () => undefined,
+      ),
+    );
+    if (isReady) return;
+    this.end(hold);
+    throw pinLost("a partition's leader or PostgreSQL's intake has not answered in time");
+  }
+
+  /** Returns the appends that rounds are making to the held topics. */
+  private roundsIn({ gathered: { held } }: Hold): Promise<unknown>[] {
+    return [...this.appending].flatMap(([appended, names]) => (names.some((name) => held.has(name)) ? appended : []));
   }
 
   private end(hold: Hold): void {
@@ -224,8 +248,7 @@ export class PinHolds {
       if (hold.isOver) throw pinLost('the hold has ended');
       return result;
     };
-    const underWay = [...this.appending].filter(([, names]) => names.some((name) => held.has(name)));
-    await step(Promise.allSettled(underWay.map(([appended]) => appended)));
+    await step(Promise.allSettled(this.roundsIn(hold)));
     const ofOwn = await step(
       held.size > 0
         ? Promise.all(own.map((place) => this.holdPartition(hold, place)))
@@ -268,7 +291,7 @@ export class PinHolds {
     topics: readonly LogTopic[],
     step: 'hold' | 'confirm' | 'release',
   ): Promise<(string | undefined)[]> {
-    const request = { timeoutMs: INTAKE_MS_MAX, isForwarded: false, hold: { id, step } };
+    const request = { timeoutMs: READY_MS_MAX, isForwarded: false, hold: { id, step } };
     const markOf = async ({ name }: LogTopic): Promise<string | undefined> =>
       (await this.parts.views.drainIntake!({ ...request, topic: name })).mark;
     return Promise.all(topics.map(markOf));

@@ -24,6 +24,8 @@ export class CoordinatorTerm {
     private readonly ports: TransactionPorts,
     /** The offset of this term's entry `c`. */
     readonly version: Offset,
+    /** Whether the cluster has had an earlier term. */
+    readonly hasPredecessor = false,
   ) {
     this.lastOffset = version;
   }

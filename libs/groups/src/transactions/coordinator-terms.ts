@@ -101,6 +101,6 @@ export class CoordinatorTerms {
       puts: [{ key: TERM_KEY, value: Buffer.from('{}') }],
       isUrgent: true,
     });
-    return new CoordinatorTerm(this.parts, version);
+    return new CoordinatorTerm(this.parts, version, entry !== null);
   }
 }

@@ -5,7 +5,7 @@ import { deployText } from '../deploy-command.js';
 import type { SeededCluster } from '../seeded-cluster.js';
 import type { SeededNode } from '../seeded-node.js';
 
-/** The first is too short for an election, and the second outlasts the time after which the leaders end a hold. */
+/** The first is too short for an election, and the second outlasts every hold. */
 const OUTAGE_MS_MAX = [800, 3_000];
 const FULL_HEAP_BYTES = 1.9 * 1024 ** 3;
 

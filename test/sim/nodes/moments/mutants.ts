@@ -13,11 +13,11 @@ export const MOMENT_MUTANTS = {
   ],
   'rounds-cross-holds': [{ file: HOLDS, find: 'if (hold !== undefined) return', replace: 'if (false) return' }],
   'hold-ignores-appending-rounds': [
-    { file: HOLDS, find: 'Promise.allSettled(underWay', replace: 'Promise.allSettled([]' },
+    { file: HOLDS, find: 'Promise.allSettled(this.roundsIn(hold))', replace: 'Promise.allSettled([])' },
   ],
   /** The default read between the collections waits for an open round too, and so hides the lack of the check. */
   'quiet-pin-in-open-round': [
-    { file: PINS, find: ' && second.every(({ held })=>held === undefined)', replace: '' },
+    { file: PINS, find: ' || second[i].held !== undefined', replace: '' },
     { file: PINS, find: 'this.readNothing(user, view, deadlineMs)', replace: 'null' },
   ],
   'intake-is-not-paused': [

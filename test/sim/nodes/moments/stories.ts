@@ -87,9 +87,13 @@ export const STORIES: Readonly<Record<string, (cluster: SeededCluster) => Promis
   'a round appends nothing while a hold waits for an earlier round': async (cluster) => {
     const { node, client } = await startNode(cluster);
     const holds = node.gateway!.transactions['pinHolds'];
-    const earlier = within(cluster, node, () => holds.undivided(LEGS, () => pause(300)));
-    const pinned = within(cluster, node, () => holds.pin(LEGS, LEGS));
-    await pause(10);
+    const pinned = within(cluster, node, () => holds.pin({ views: LEGS, topics: LEGS, holdsWrites: true }));
+    // This round begins while the coordinator still looks whether the leaders answer.
+    const earlier = within(cluster, node, async () => {
+      while (holds['running'].size === 0) await Promise.resolve();
+      await holds.undivided(LEGS, () => pause(300));
+    });
+    await pause(100);
     const transferred = transfer(client, 7).then(() => 'the round');
     assert.equal(await Promise.race([transferred, earlier.then(() => 'the earlier round')]), 'the earlier round');
     await Promise.all([pinned, transferred]);
