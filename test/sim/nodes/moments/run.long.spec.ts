@@ -22,6 +22,11 @@ for (const mutant of SEEDS > 0 ? Object.keys(MOMENT_MUTANTS) : [])
   test(`the mutant ${mutant} is found within ${MUTANT_SEEDS} seeds`, async () => {
     const only = mutant in REVEALED_BY ? ['--only', REVEALED_BY[mutant]] : [];
     const { code, output } = await simulate('--moments', '--seeds', String(MUTANT_SEEDS), '--mutant', mutant, ...only);
-    expect(output).toMatch(only.length > 0 ? /^failed: AssertionError/m : /^failed: .*no moment from/m);
+    // Without the intake's pause the barriers hardly ever agree, so the readers of tables get no result at all.
+    const wrong =
+      mutant === 'intake-is-not-paused'
+        ? /^failed: .*(no moment from|a result of each caller)/m
+        : /^failed: .*no moment from/m;
+    expect(output).toMatch(only.length > 0 ? /^failed: AssertionError/m : wrong);
     expect(code).toBe(1);
   });

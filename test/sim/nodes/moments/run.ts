@@ -30,7 +30,8 @@ const WRITE_PAUSE_MS_MAX = [10, 60, 300];
 const JITTER_MS_MAX = [0, 40, 120];
 const MOMENT_POLL_MS = 1;
 const MOMENT_WAIT_MS_MAX = 3_000;
-const HELD = { share: 1 / 20, spareSeconds: 1 };
+/** Beside the share, a topic has its credit, and each coordinator may leave before its last hold is made up for (hold-budget.ts). */
+const HELD = { share: 1 / 20, creditSeconds: 0.5, holdSecondsMax: 0.5 };
 const NOTES_SHOWN = 60;
 
 export const FAULT_NAMES = [...Object.keys(FAULTS), ...Object.keys(STORIES)];
@@ -137,16 +138,19 @@ class MomentsRun {
   }
 
   private async checkHeldTime(passedMs: number): Promise<void> {
-    const held: Record<string, number> = {};
+    const held: Record<string, number[]> = {};
     this.noteMetrics();
     for (const metrics of this.metrics)
       for (const { labels, value } of (await metrics.counter('tideline_writes_held_seconds_total').get()).values)
-        held[labels.topic!] = (held[labels.topic!] ?? 0) + value;
-    for (const [topic, seconds] of Object.entries(held))
+        (held[labels.topic!] ??= []).push(value);
+    for (const [topic, byCoordinator] of Object.entries(held)) {
+      const seconds = byCoordinator.reduce((sum, each) => sum + each);
+      const spareSeconds = HELD.creditSeconds + byCoordinator.length * HELD.holdSecondsMax;
       assert(
-        seconds <= (HELD.share * passedMs) / 1000 + HELD.spareSeconds,
+        seconds <= (HELD.share * passedMs) / 1000 + spareSeconds,
         `${topic} was held for ${seconds} of ${passedMs / 1000} seconds`,
       );
+    }
   }
 }
 
