@@ -11,6 +11,7 @@ export const MOMENT_MUTANTS = {
   'barriers-collected-once': [
     { file: 'apps/gateway/src/transactions/pin-cuts.js', find: 'offset === first[i].offset', replace: 'true' },
   ],
+  'busy-topics-count-as-quiet': [{ file: PINS, find: 'first[i].offset !== second[i].offset ||', replace: '' }],
   'rounds-cross-holds': [{ file: HOLDS, find: 'if (hold !== undefined) return', replace: 'if (false) return' }],
   'hold-ignores-appending-rounds': [
     { file: HOLDS, find: 'Promise.allSettled(this.roundsIn(hold))', replace: 'Promise.allSettled([])' },
@@ -56,6 +57,7 @@ export const MOMENT_MUTANTS = {
 
 /** The story or the fault that reveals a mutant, unless any seed may. */
 export const REVEALED_BY: Readonly<Record<string, string>> = {
+  'barriers-collected-once': 'the coordinator makes no pin of barriers between which writes have passed',
   'rounds-cross-holds': 'a round appends nothing while a hold waits for an earlier round',
   'hold-ignores-appending-rounds': 'a round appends nothing while a hold waits for an earlier round',
   'late-host-keeps-pin': 'a host that hears of a pin after a later write does not answer at it',

@@ -99,6 +99,23 @@ export const STORIES: Readonly<Record<string, (cluster: SeededCluster) => Promis
     await Promise.all([pinned, transferred]);
   },
 
+  // Writes pass a hold only at a change of leader, so this attempt does without one.
+  'the coordinator makes no pin of barriers between which writes have passed': async (cluster) => {
+    const { node, client } = await startNode(cluster);
+    const holds = node.gateway!.transactions['pinHolds'];
+    const { log } = holds['parts'];
+    const barrier: typeof log.barrier = async (target, options) => {
+      if (target.topic === 'credits') await pause(200);
+      return log.barrier(target, options);
+    };
+    Object.assign(holds['parts'], { log: { barrier } });
+    const request = { views: LEGS, topics: LEGS, holdsWrites: false };
+    const outcome = within(cluster, node, () => holds.pin(request).catch(({ message }: Error) => message));
+    await pause(50);
+    for (const topic of LEGS) await client.set(topic, 'in order', json(1));
+    assert.match(await outcome, /the topics were written/);
+  },
+
   'a live page follows a key that has changed between its pin and its first read of that key': async (cluster) => {
     const { client } = await startNode(cluster);
     const get = (topic: string, key: string): Promise<number | null> => client.view<number>(topic).get(key);
