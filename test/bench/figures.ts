@@ -43,7 +43,7 @@ export const FIGURES: readonly Figure[] = [
   ['get-rest', null, compiledPeer('etcd')],
   ['latency', null, compiledPeer('etcd')],
   ['transfers', '64 in flight', { ...SCATTERED, warmUpSeconds: 40 }],
-  ['busy-pages', '100 pages', SCATTERED],
+  ...eachOf('busy-pages', ['100 pages', '100 slow pages'], { vs: RELEASE.version, runs: 5 }),
   ['kafka-produce', '48 partitions with keys', { ...KAFKA, ...SCATTERED }],
   ['kafka-consume', '48 partitions', KAFKA],
   ['redis', 'SET, 50 connections', compiledPeer('redis')],
