@@ -1,13 +1,19 @@
 import { expect, test } from '@jest/globals';
 import { ByteWriter, SeededRng, randomBelow } from '#kernel';
 import { BUILT_IN_TYPES, MapView, type PageBounds, type ScanPage } from '#maps';
-import { FormerEntries, IndexedTable, PinnedTable, findRequestOf } from '#views';
+import {
+  Apply,
+  FormerEntries,
+  IndexedTable,
+  PinnedTable,
+  Projection,
+  View,
+  definitionOf,
+  findRequestOf,
+  projectionMapOptions,
+} from '#views';
 import { CLEAR, encodeOp } from '#wire';
 import { BatchSource } from '../../libs/maps/src/testing/index.js';
-import { Apply, View, definitionOf } from '../../libs/views/src/projection/definition.js';
-import { projectionMapOptions } from '../../libs/views/src/projection/indexed-table.js';
-import { Projection } from '../../libs/views/src/projection/projection.js';
-import type { ListedSelection } from '../../libs/views/src/queries/selection.js';
 import { Partition } from '../../libs/views/src/testing/index.js';
 import { RandomQueries } from './random-queries.js';
 
@@ -18,6 +24,7 @@ const VALUES = [null, true, 0, 2, 255, '', 'a', 'ab', 'é', TOO_LONG_FOR_AN_INDE
 const FIELDS = ['a', 'b', 'tags'];
 const KEYS = ['a', 'a/1', 'a/2', 'b', 'é', ...Array.from({ length: 25 }, (_, n) => `k${n}`)];
 
+type ListedSelection = Parameters<IndexedTable['page']>[0];
 type Rows = IndexedTable | PinnedTable;
 /** A read of a table. It must give at a pin what it gave when that pin was made. */
 type Read = (rows: Rows) => unknown;
