@@ -163,7 +163,8 @@ test.each(SEEDS)('commands at a pin read the former collections, also large ones
   const bytesOf = (words: readonly unknown[]) => words.map((word) => Buffer.from(String(word)));
   const run = (key: string, name: string, ...args: unknown[]) =>
     map.applyBatches(source.records([{ key: Buffer.from(key), op: encodeOp(name, bytesOf(args)) }]));
-  run('large', 'sadd', ...Array.from({ length: 20_000 }, (_, n) => `member ${n}`));
+  run('large', 'sadd', ...Array.from({ length: 300 }, (_, n) => `${n}`.repeat(500)));
+  expect(map.read(Buffer.from('large'), map.logTime)!.isInBlocks).toBe(true);
   const change = () => {
     for (const key of ['large', pick(['one', 'other'])]) run(key, pick(['sadd', 'srem']), `member ${below(5)}`);
     run('count', 'incrby', 1);
