@@ -37,7 +37,7 @@ export interface Arrow {
   readonly label: 'expiredTo' | 'publishTo' | 'lateTo' | 'lookup' | 'belongsTo' | null;
   /** The fields of `belongsTo`. */
   readonly fields?: readonly string[];
-  /** What a parent's deletion does to the rows that name it in these fields. It is absent if PostgreSQL decides that. */
+  /** This rule decides what happens to the rows that name a parent in these fields, when that parent is deleted. It is absent if PostgreSQL decides that. */
   readonly onDelete?: OnDelete;
   /** The keys whose changes `publishTo` has not appended yet. */
   readonly lag?: number;

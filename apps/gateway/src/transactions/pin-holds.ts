@@ -18,7 +18,7 @@ import { HoldBudget } from './hold-budget.js';
 import { areEqual, barriersOf, cutOf, isFollowed, placesOf, type CutPlace } from './pin-cuts.js';
 
 /** A hold usually ends after three round trips. */
-export const HELD_MS_MAX = 500;
+const HELD_MS_MAX = 500;
 /** While no write is held, the leaders have this long to answer, and PostgreSQL's intake to append what has committed. */
 const READY_MS_MAX = 1_500;
 /** The intake rests this long after a pause. Its pause holds no writer, so it needs no budget. */
@@ -54,7 +54,7 @@ interface Hold {
   /** Resolves when the writes may go on. */
   readonly ended: Promise<void>;
   isOver: boolean;
-  /** Since when writes wait, by the monotonic clock. It is null during `lookAhead`. */
+  /** Writes have waited since this time of the monotonic clock. It is null during `lookAhead`. */
   beganMs: number | null;
   readonly releases: (() => Promise<unknown>)[];
   /** The pin, once the hosts have been told of it. */

@@ -20,7 +20,7 @@ export interface PinsParts extends Pick<LogPorts, 'log'>, Pick<ReadPointsParts, 
   readonly calls: GroupCalls | undefined;
 }
 
-/** Nobody can hold the writers of another Kafka, and its partitions arrive each at its own pace. */
+/** A topic from another Kafka gets no pin, because Tideline cannot hold its writers, and its partitions arrive each at its own pace. */
 const isOfKafka = ({ external, intake }: LogTopic): boolean => external !== undefined || intake === KAFKA_INTAKE;
 
 /**

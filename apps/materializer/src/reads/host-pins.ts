@@ -12,7 +12,7 @@ import type { PinStop, ReadablePartition } from '../partition/served-view.js';
 const SPARE_MS = 1_000;
 /** A read may overtake the message that brings its pin. */
 const ARRIVAL_MS = 100;
-/** Beyond this the oldest pin ends. */
+/** A host with this many pins ends the oldest when it gets another. */
 const PINS_MAX = 10_000;
 const CHECK_EVERY_MS = 50;
 /** The reasons for which the latest pins have ended early are remembered for their readers. */

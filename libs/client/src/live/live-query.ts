@@ -55,7 +55,7 @@ type Plan =
   | { readonly kind: 'plain'; readonly failures: number }
   /** The reads of the last run are fetched together and proven, and only then does the function run, which may thus be slow. */
   | { readonly kind: 'ahead' }
-  /** The same happens at a pin, where the function can also make other reads than before. */
+  /** The reads of the last run are fetched at a pin. The function runs at that pin too, so it may also make other reads than before. */
   | { readonly kind: 'pinned'; readonly overtaking: Overtaking };
 
 const PLAIN: Plan = { kind: 'plain', failures: 0 };

@@ -22,7 +22,7 @@ const RETRY_MS = { minMs: 2, maxMs: 200 };
 
 /** The calls of `atOneMoment` of one client. */
 export class OneMoment {
-  /** By a function's text: the views that it has read, each with the time of the last read. The least recent come first. */
+  /** This maps a function's text to the views that it has read, each with the time of the last read. The least recent come first. */
   private readonly learned = new Map<string, Map<string, number>>();
 
   constructor(

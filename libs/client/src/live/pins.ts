@@ -18,7 +18,7 @@ export interface Pin extends AnswerTimes {
 }
 
 interface Request {
-  /** Infinity until the request is sent. */
+  /** The tick at which the request was sent. It is Infinity until then, so that every caller may still join. */
   askedAt: number;
   readonly pin: Promise<Pin>;
 }

@@ -78,7 +78,7 @@ export class FieldTest {
     });
     // The last two bytes of a text's form are its end.
     if (startsWith !== undefined) spans.push(spanOfPrefix(form(startsWith).slice(0, -2)));
-    // As a listed value, the empty list lets an index also serve the fields behind this one.
+    // The test treats the empty list as one wanted value, so that an index can also serve the fields that follow this one.
     if (isEmpty === true && values === null) this.values = new Set([EMPTY_FORM]);
     else if (isEmpty !== undefined) spans.push(isEmpty ? spanOfPrefix(EMPTY_FORM) : ELEMENT_FORMS);
     if (spans.length > 0) this.span = spans.reduce(commonSpanOf);

@@ -45,7 +45,7 @@ export const COMPARISONS = ['gt', 'gte', 'lt', 'lte'] as const;
 export const TEXT_OPERATORS = ['startsWith', 'contains', 'endsWith'] as const;
 const OPERATORS = ['equals', 'not', ...COMPARISONS, ...TEXT_OPERATORS, 'all', 'isEmpty'];
 
-/** What to write in place of Prisma's operators. */
+/** The error for one of Prisma's operators ends with this advice, which names our form of it. */
 const OWN_FORMS: ReadonlyMap<string, string> = new Map([
   ['in', "Give the list itself, as { state: ['open', 'new'] }"],
   ['notIn', "Use the operator not, as { state: { not: ['open', 'new'] } }"],
