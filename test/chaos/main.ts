@@ -21,6 +21,7 @@ import { checkArchives, checkLeaseWrites, checkLeaseReads } from './lease-checks
 import { LEASE_TOPIC, LeaseLoad } from './lease-load.js';
 import { CHORES } from './life/chores.js';
 import { choresNamed, runLife } from './life/run.js';
+import { SHAPES } from './life/shapes.js';
 import { NativeChaosClient } from './native-client.js';
 import { NestChaosClient } from './nest-client.js';
 import { Pace } from './pace.js';
@@ -40,7 +41,7 @@ const USAGE = `npm run chaos -- [--minutes M] [--seed S] [--nodes 3] [--rate OPE
        [--regions 3]
        [--upgrade-from COMMIT|FOLDER]
 npm run chaos -- --groups [--minutes M] [--seed S]
-npm run chaos -- --life [--minutes M] [--seed S] [--only WORDS] [--quick] [--keep]
+npm run chaos -- --life [--minutes M] [--seed S] [--only WORDS] [--shape NAME] [--quick] [--keep]
 npm run chaos -- --soak [--minutes M] [--seed S] [--base-port P] [--keep]
 
 Runs that many operating system processes as one cluster, does bad things to them under load for M minutes (default 5), and
@@ -50,7 +51,7 @@ Exits 1 if anything is wrong.
 --groups: consumer groups of the client, kcat and Java, where these are there, while nodes that coordinate them or lead are killed and frozen.
 
 --life: one application on three nodes, while an operator does the manual's chores, each at least once. --only selects chores, as in 'deploy,split'.
-With --quick, the application writes less often.
+With --quick, the application writes less often. --shape is one of ${Object.keys(SHAPES).join(', ')}.
 
 --soak: three nodes under a light load with constant data, for an hour by default. It fails if their memory, timers, files or metrics keep growing.
 With --keep, each node also writes a heap snapshot at half time and at the end.
@@ -101,6 +102,7 @@ interface ChaosOptions {
   readonly keep: boolean;
   readonly groups: boolean;
   readonly life: boolean;
+  readonly shape: string;
   readonly soak: boolean;
   readonly basePort: number | undefined;
   /** 1 or 3. */
@@ -121,6 +123,7 @@ const parseOptions = () =>
       keep: { type: 'boolean', default: false },
       groups: { type: 'boolean', default: false },
       life: { type: 'boolean', default: false },
+      shape: { type: 'string', default: 'plain' },
       soak: { type: 'boolean', default: false },
       'base-port': { type: 'string' },
       regions: { type: 'string', default: '1' },
@@ -136,7 +139,7 @@ const readOptions = (): ChaosOptions | string => {
     return (error as Error).message;
   }
   const { values } = parsed;
-  const { only, quick, keep, groups, life, soak } = values;
+  const { only, quick, keep, groups, life, shape, soak } = values;
   const minutes = Number(values.minutes ?? (soak ? SOAK_MINUTES : quick ? 1 : 5));
   const basePort = values['base-port'] === undefined ? undefined : Number(values['base-port']);
   const seed = values.seed === undefined ? randomInt(2 ** 32) : Number(values.seed);
@@ -149,6 +152,8 @@ const readOptions = (): ChaosOptions | string => {
   if (regions !== 1 && regions !== REGIONS.length) return `--regions is 1 or ${REGIONS.length}`;
   if (basePort !== undefined && !(soak && Number.isInteger(basePort) && basePort > 0))
     return '--base-port is a port, and only for --soak';
+  if (!Object.hasOwn(SHAPES, shape) || (shape !== 'plain' && !life))
+    return `--shape is one of ${Object.keys(SHAPES).join(', ')}, and only for --life`;
   if (!(rate >= 1 && rate <= RATE_MAX)) return `--rate is 1 to ${RATE_MAX}`;
   const isKnown = life ? choresNamed(only).length > 0 : FAULTS.some(({ kind }) => kind.includes(only));
   if (!isKnown) return `--only ${only}: no ${life ? 'chore' : 'fault'} is called so`;
@@ -163,6 +168,7 @@ const readOptions = (): ChaosOptions | string => {
     regions,
     groups,
     life,
+    shape,
     soak,
     basePort,
     upgradeFrom: values['upgrade-from'],
@@ -444,10 +450,11 @@ const replayCommand = ({
   only,
   quick,
   life,
+  shape,
   soak,
   upgradeFrom,
 }: ChaosOptions): string =>
-  `npm run chaos -- --minutes ${minutes} --seed ${seed} ${soak ? '--soak' : life ? '--life' : `--nodes ${nodes} --rate ${rate}`}` +
+  `npm run chaos -- --minutes ${minutes} --seed ${seed} ${soak ? '--soak' : life ? `--life --shape ${shape}` : `--nodes ${nodes} --rate ${rate}`}` +
   `${only === '' ? '' : ` --only '${only}'`}${quick ? ' --quick' : ''}${regions === 1 ? '' : ` --regions ${regions}`}${upgradeFrom === '' ? '' : ` --upgrade-from ${upgradeFrom}`}`;
 
 /** Prints the last line, and returns the exit code. */

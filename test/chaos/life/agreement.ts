@@ -1,13 +1,14 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { TidelineClient } from '#client';
+import { isTidelineError } from '#kernel';
 import { Countdown } from '../countdown.js';
 import type { Findings } from '../final-checks.js';
 import type { Application } from './application.js';
 import type { Counts, Event, Model } from './model.js';
 import type { LifeNode } from './nodes.js';
 import type { Release, Rows } from './part.js';
-import { isTidelineError } from '#kernel';
+import type { Login } from './site.js';
 
 /** The time in which followers, expiries and each node's own views must have caught up. */
 const CAUGHT_UP_MS_MAX = 90_000;
@@ -35,11 +36,9 @@ interface EntryPage {
 /** Reads the node's own copy of a view. */
 export const rowsOn = async (node: LifeNode, view: string): Promise<Rows> => {
   const rows = new Map<string, unknown>();
-  const url = `http://${node.httpAddress}/v1/views/${view}/entries?values=true&consistency=stale&limit=${PAGE_ENTRIES}`;
+  const path = `/v1/views/${view}/entries?values=true&consistency=stale&limit=${PAGE_ENTRIES}`;
   for (let cursor: string | null = ''; cursor !== null;) {
-    const answer = await fetch(cursor === '' ? url : `${url}&cursor=${encodeURIComponent(cursor)}`);
-    if (!answer.ok) throw new Error(await answer.text());
-    const page = (await answer.json()) as EntryPage;
+    const page: EntryPage = await node.call(cursor === '' ? path : `${path}&cursor=${encodeURIComponent(cursor)}`);
     for (const { key, value } of page.entries)
       if (!key.startsWith(POSITIONS)) rows.set(key, typeof value === 'string' ? JSON.parse(value) : value);
     ({ cursor } = page);
@@ -67,12 +66,17 @@ export const compareReaders = async (
 ): Promise<Map<string, Findings>> => {
   const countdown = new Countdown(CAUGHT_UP_MS_MAX);
   const findings = new Map<string, Findings>();
-  for (const [view, rows] of app.site.parts.flatMap((part) =>
-    Object.entries(part.expected?.(app.model, release) ?? {}),
-  )) {
-    const check = async (): Promise<Findings> =>
-      (await Promise.all(nodes.map((node) => differencesOn(node, view, rows)))).flat();
-    findings.set(`view ${view} on each node`, await eventually(check, countdown));
+  for (const part of app.site.parts) {
+    // The clock goes on, and so does the database while a restored node is compared.
+    const expectedNow = (): Readonly<Record<string, Rows>> =>
+      part.expected?.(app.model, release, app.site.database) ?? {};
+    for (const view of Object.keys(expectedNow())) {
+      const check = async (): Promise<Findings> => {
+        const rows = expectedNow()[view];
+        return (await Promise.all(nodes.map((node) => differencesOn(node, view, rows)))).flat();
+      };
+      findings.set(`view ${view} on each node`, await eventually(check, countdown));
+    }
   }
   for (const [name, reading] of app.readings) {
     const found = await eventually(() => reading.findings, countdown);
@@ -88,8 +92,8 @@ const passTrimmed = (error: unknown): { readonly records: readonly never[]; read
 };
 
 /** Reads how many events of each key a restored node has. The view lacks keys that have expired, and the log those that were trimmed. */
-export const countsOn = async (node: LifeNode, model: Model): Promise<Counts> => {
-  const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
+export const countsOn = async (node: LifeNode, model: Model, login?: Login): Promise<Counts> => {
+  const client = await TidelineClient.connect({ addresses: [node.nativeAddress], ...login });
   const counts: Counts = new Map();
   const note = (key: string, { n }: Event): unknown => counts.set(key, Math.max(n, counts.get(key) ?? 0));
   try {

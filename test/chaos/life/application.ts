@@ -9,6 +9,7 @@ import { announcementOf } from './announced-errors.js';
 import type { Journal } from './journal.js';
 import type { Event, Model } from './model.js';
 import type { LifeNode } from './nodes.js';
+import type { Release } from './part.js';
 import { Reading } from './reading.js';
 import type { Site } from './site.js';
 
@@ -22,6 +23,8 @@ interface Surroundings {
   readonly model: Model;
   readonly journal: Journal;
   readonly rng: Rng;
+  /** Returns the releases that may serve: one, or during a deploy the old one and the new one. */
+  readonly releases: () => readonly Release[];
 }
 
 /** What a write needs to take effect once, although it is sent again. */
@@ -37,6 +40,7 @@ export class Application implements Surroundings {
   readonly model: Model;
   readonly journal: Journal;
   readonly rng: Rng;
+  readonly releases: () => readonly Release[];
   /** What the tails and groups have got, by the reader's name. */
   readonly readings = new Map<string, Reading>();
   readonly readFailures: ReadFailures = new ReadFailures(() => this.problems());
@@ -48,16 +52,22 @@ export class Application implements Surroundings {
 
   private constructor(
     readonly client: TidelineClient,
-    { site, nodes, model, journal, rng }: Surroundings,
+    { site, nodes, model, journal, rng, releases }: Surroundings,
   ) {
-    [this.site, this.nodes, this.model, this.journal, this.rng] = [site, nodes, model, journal, rng];
+    this.site = site;
+    this.nodes = nodes;
+    this.model = model;
+    this.journal = journal;
+    this.rng = rng;
+    this.releases = releases;
     this.following = this.runParts('follow');
   }
 
   /** Starts the followers. */
   static async start(surroundings: Surroundings): Promise<Application> {
     const addresses = surroundings.nodes.map((node) => node.nativeAddress);
-    return new Application(await TidelineClient.connect({ addresses }), surroundings);
+    const client = await TidelineClient.connect({ addresses, ...surroundings.site.logins?.application });
+    return new Application(client, surroundings);
   }
 
   startWriting(): void {
@@ -83,12 +93,7 @@ export class Application implements Surroundings {
   }
 
   private async problems(): Promise<Cluster['problems']> {
-    const ask = async ({ httpAddress }: LifeNode): Promise<Cluster['problems']> => {
-      const answer = await fetch(`http://${httpAddress}/v1/cluster`);
-      if (!answer.ok) throw new Error(await answer.text());
-      return ((await answer.json()) as Cluster).problems;
-    };
-    return Promise.any(this.nodes.map(ask));
+    return (await Promise.any(this.nodes.map((node) => node.call<Cluster>('/v1/cluster')))).problems;
   }
 
   /* ---- for the parts ---- */

@@ -10,12 +10,25 @@ export type Chore = (operator: Operator) => Promise<void>;
 /** The chore after which the nodes run a release. A life that has it does it first, so that the other chores meet such nodes. */
 export const DEPLOY = 'deploy';
 
-const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold', 'usage-totals', 'stream.by-user', 'stream.visits'];
+const VERSIONED_VIEWS = [
+  'order-totals',
+  'revenue',
+  'items-sold',
+  'usage-totals',
+  'stream.by-user',
+  'stream.visits',
+  'offers',
+  'idle-bikes',
+  'stations',
+  'overdue',
+  'stream.steps-per-window',
+];
 /** A new version needs the whole log, so `orders` keeps it. */
-export const TRIMMED_TOPICS = ['payments', 'ledger', 'clicks', 'accounts'];
+export const TRIMMED_TOPICS = ['payments', 'ledger', 'clicks', 'accounts', 'rentals'];
 const SPLIT_TOPICS = ['orders', 'payments', 'ledger', 'carts', 'abandoned-carts', 'board'];
 const STREAM_TOPICS = ['clicks', 'clicks-by-user', 'visits'];
 const BANK_TOPICS = ['accounts', 'transfers', 'turnover'];
+const RENTAL_TOPICS = ['rentals', 'rental-steps'];
 const BETWEEN_SPLITS_MS = 10 * 60_000;
 const PARTITIONS_MAX = 8;
 const BAD_EVENTS = 1_200;
@@ -31,8 +44,8 @@ const writeLines = (operator: Operator, name: string, values: readonly object[])
 
 /** Follows docs/operations.md#failures-and-maintenance: the empty node takes over at the old one's address. */
 const replaceDisk: Chore = async (operator) => {
-  const [[node, id]] = operator.shuffled([...(await operator.ids())]);
-  await operator.untilMayStop(id);
+  const [node] = operator.shuffled(operator.nodes);
+  await operator.untilMachineMayStop(node);
   await node.kill();
   node.emptyDisk();
   await operator.start(node);
@@ -41,15 +54,15 @@ const replaceDisk: Chore = async (operator) => {
 /** Follows "Replacing a machine" in docs/operations.md. The node that goes may be the new one. */
 const addAndRemoveNode: Chore = async (operator) => {
   await operator.addNode();
-  await operator.remove(operator.shuffled(operator.nodes)[0]);
+  await operator.remove(operator.shuffled(operator.homeNodes)[0]);
 };
 
-/** Changes a projection, an aggregate of events and a stream, and no version. When the command returns, no node has the old results. */
+/** Changes a projection, an aggregate of events, two streams and a table's filter, and no version. When the command returns, no node has the old results. */
 const deploy: Chore = async (operator) => {
   const edition = operator.release.edition + 1;
   await operator.deploy({ edition });
   for (const node of operator.nodes) {
-    for (const view of ['order-totals', 'items-sold']) {
+    for (const view of operator.existing(['orders']).length > 0 ? ['order-totals', 'items-sold'] : []) {
       const rows = [...(await rowsOn(node, view)).values()] as { readonly edition: number }[];
       const old = rows.find((row) => row.edition !== edition);
       if (old !== undefined) throw new Error(`after the deploy, ${view} has ${JSON.stringify(old)} on ${node.name}`);
@@ -94,7 +107,7 @@ const splitOneOf = async (operator: Operator, candidates: readonly string[]): Pr
 
 const split: Chore = async (operator) => {
   await Promise.all(
-    [SPLIT_TOPICS, STREAM_TOPICS, BANK_TOPICS].map((topics) =>
+    [SPLIT_TOPICS, STREAM_TOPICS, BANK_TOPICS, RENTAL_TOPICS].map((topics) =>
       splitOneOf(operator, operator.shuffled(operator.existing(topics))),
     ),
   );
@@ -149,10 +162,18 @@ const fillMemory: Chore = async (operator) => {
 /** Follows docs/backup.md#one-topic. The application's followers go on at the restored node, and must agree with the model of the backup. */
 const backUpAndRestore: Chore = async (operator) => {
   const { site, journal } = operator;
-  const beside = operator.machines.at(-1)!;
+  const { beside } = operator;
   const backup = await operator.backUp();
   await operator.restore(backup, [beside]);
-  const app = await Application.start({ site, nodes: [beside], model: backup.model, journal, rng: new SeededRng(0) });
+  const rng = new SeededRng(0);
+  const app = await Application.start({
+    site,
+    nodes: [beside],
+    model: backup.model,
+    journal,
+    rng,
+    releases: () => operator.releases,
+  });
   for (const [reader, findings] of await compareReaders(app, [beside], operator.release))
     for (const finding of findings) journal.problem(`${reader} differs: ${finding}`);
   await app.close();

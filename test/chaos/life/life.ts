@@ -31,7 +31,8 @@ export class Life {
     const { operator, verdicts } = this;
     const { site, nodes, model, journal } = operator;
     const watch = new ReadinessWatch(operator, journal);
-    const app = await Application.start({ site, nodes, model, journal, rng: new SeededRng(operator.rng.nextU32()) });
+    const rng = new SeededRng(operator.rng.nextU32());
+    const app = await Application.start({ site, nodes, model, journal, rng, releases: () => operator.releases });
     app.startWriting();
     await pause(CALM_MS);
     await doChores(app);

@@ -1,8 +1,6 @@
 import type { Journal } from './journal.js';
-import type { NodeProcess, Site } from './site.js';
+import { PORTS, type NodeProcess, type Programs, type Site } from './site.js';
 
-/** The distance of each port from a node's base port. */
-export const PORTS = { http: 0, native: 1, nest: 2, redis: 3, grpc: 4, kafka: 5, log: 10 } as const;
 const PROBE_MS_MAX = 5_000;
 
 export interface NodeSettings {
@@ -14,11 +12,14 @@ export interface NodeSettings {
   readonly takesDeploys: boolean;
 }
 
-/** One machine: its ports, its data directory, its copy of the views, and the standalone node that runs there. */
+/** One machine: its ports, its data directory, its copy of the views, and the node that runs there. */
 export class LifeNode {
   private process: NodeProcess | null = null;
   /** True from the moment at which the operator stops, kills or removes the node until its next start. */
   isEndExpected = false;
+  /** The programs and the further options of its next start. */
+  programs: Programs = 'standalone';
+  args: readonly string[] = [];
 
   constructor(
     readonly name: string,
@@ -33,6 +34,12 @@ export class LifeNode {
 
   get httpAddress(): string {
     return this.addressAt(PORTS.http);
+  }
+
+  /** The HTTP address of each of its programs. */
+  get httpAddresses(): string[] {
+    const ports = this.programs === 'separate' ? [PORTS.http, PORTS.viewsHttp, PORTS.logHttp] : [PORTS.http];
+    return ports.map((port) => this.addressAt(port));
   }
 
   get nativeAddress(): string {
@@ -52,27 +59,47 @@ export class LifeNode {
   }
 
   start(settings: NodeSettings): void {
-    const { name, basePort } = this;
+    const { name, basePort, programs, site } = this;
     const args = [
       `--base-port=${basePort}`,
       `--data-dir=${this.dataDir}`,
       `--memory-max=${settings.memoryBytesMax}`,
+      ...this.args,
+      ...(site.database === null ? [] : [`--postgres=${site.database.url}`]),
       ...(settings.takesDeploys ? ['--deploys'] : []),
       ...(settings.join.length > 0 ? [`--join=${settings.join.map((node) => node.addressAt(PORTS.log)).join()}`] : []),
     ];
     this.isEndExpected = false;
-    this.process = this.site.launch({ name, basePort, args, views: settings.views });
+    this.process = site.launch({ name, basePort, args, views: settings.views, programs });
     void this.process.ended.then(
       (end) => this.isEndExpected || this.journal.problem(`${name} has ended by itself with ${end}`),
     );
   }
 
-  /** Resolves with null if `/readyz` answers 200, and otherwise with the reason. */
+  /** Calls the REST API as the operator, with POST if there is a body. @throws (rejects) with the answer's text, unless it succeeds */
+  async call<Body>(path: string, body?: object): Promise<Body> {
+    const { user, password } = this.site.logins?.operator ?? {};
+    const headers = {
+      ...(user !== undefined && { authorization: `Basic ${btoa(`${user}:${password}`)}` }),
+      ...(body && { 'content-type': 'application/json' }),
+    };
+    const answer = await fetch(`http://${this.httpAddress}${path}`, {
+      headers,
+      ...(body && { method: 'POST', body: JSON.stringify(body) }),
+    });
+    if (!answer.ok) throw new Error(await answer.text());
+    return (await answer.json()) as Body;
+  }
+
+  /** Resolves with null if `/readyz` of each program answers 200, and otherwise with the reason. */
   async whyUnready(): Promise<string | null> {
     try {
-      const answer = await fetch(`http://${this.httpAddress}/readyz`, { signal: AbortSignal.timeout(PROBE_MS_MAX) });
-      const text = await answer.text();
-      return answer.ok ? null : `${this.name}: ${text}`;
+      for (const address of this.httpAddresses) {
+        const answer = await fetch(`http://${address}/readyz`, { signal: AbortSignal.timeout(PROBE_MS_MAX) });
+        const text = await answer.text();
+        if (!answer.ok) return `${this.name}: ${text}`;
+      }
+      return null;
     } catch (error) {
       return `${this.name}: ${(error as Error).message}`;
     }

@@ -8,8 +8,10 @@ import { LifeNode } from './nodes.js';
 import type { Release } from './part.js';
 import type { Site } from './site.js';
 
-/** Three nodes, one that is added, and one that is restored beside them. */
-export const MACHINES = 5;
+/** Three nodes, one that is added, one in another region, and one that is restored beside them. */
+export const MACHINES = 6;
+/** The option of the node that is restored beside the cluster, since each cluster needs a replication slot of its own. */
+export const OWN_SLOT = '--postgres-slot=beside';
 
 export interface Backup {
   /** The writes that were acknowledged before the backup began, and the model when it had ended. */
@@ -23,7 +25,11 @@ export class Operator {
   /** The members of the cluster. */
   nodes: readonly LifeNode[];
   /** A node gets this release at its next start, or with the next deploy. */
-  release: Release = { versions: [1], format: 0, edition: 0 };
+  release: Release = { versions: [1], format: 0, edition: 0, hasLevel9: true };
+  /** The release that a running deploy replaces. */
+  private replaced: Release | null = null;
+  /** The members that are outside the cluster's home region. */
+  farNodes: readonly LifeNode[] = [];
   /** Whether the nodes are started with `--deploys`. */
   takesDeploys = false;
   /** The files of `--views`, which nobody updates after the first deploy; null until then. */
@@ -46,11 +52,29 @@ export class Operator {
     );
     this.nodes = this.machines.slice(0, 3);
     this.memoryBytesMax = site.memoryBytesMax;
+    this.beside.args = [OWN_SLOT];
+  }
+
+  /** The machine on which a backup is restored beside the cluster. */
+  get beside(): LifeNode {
+    return this.machines.at(-1)!;
+  }
+
+  get homeNodes(): LifeNode[] {
+    return this.nodes.filter((node) => !this.farNodes.includes(node));
+  }
+
+  /** The releases that may serve, the older one first. */
+  get releases(): Release[] {
+    return this.replaced === null ? [this.release] : [this.replaced, this.release];
   }
 
   /** Returns those of the topics that the site's parts have. */
   existing(names: readonly string[]): string[] {
-    const all = this.site.parts.flatMap(({ topics = [] }) => topics.map((words) => words.split(' ')[0]));
+    const all = this.site.parts.flatMap(({ topics = [], declaredTopics = [] }) => [
+      ...topics.map((words) => words.split(' ')[0]),
+      ...declaredTopics,
+    ]);
     return names.filter((name) => all.includes(name));
   }
 
@@ -101,6 +125,14 @@ export class Operator {
     return new Map(this.nodes.map((node) => [node, idOf(node)]));
   }
 
+  /** Looks up the ids of a machine's programs. A gateway is no member, and has none. */
+  private async idsOn(machine: LifeNode): Promise<number[]> {
+    const { nodes } = await this.ask<Cluster>('cluster status');
+    return machine.httpAddresses.flatMap(
+      (address) => nodes.findLast(({ addresses }) => addresses['http'] === address)?.id ?? [],
+    );
+  }
+
   /** Whether a release serves, so that a restart no longer changes the code. */
   get hasDeployed(): boolean {
     return this.staleFiles !== null;
@@ -115,9 +147,11 @@ export class Operator {
   async deploy(changes: Partial<Release>, ...words: readonly string[]): Promise<void> {
     const file = `${this.site.folder}/release.ts`;
     this.staleFiles ??= this.textOf(this.release);
+    this.replaced = this.release;
     this.release = { ...this.release, ...changes };
     this.site.writeFile(file, this.textOf(this.release));
     await this.tideline('deploy', file, ...words);
+    this.replaced = null;
   }
 
   /** Starts a node with the present release, and waits for `/readyz`. */
@@ -145,32 +179,40 @@ export class Operator {
     this.isAllDown = false;
   }
 
-  async addNode(): Promise<void> {
-    const added = this.machines.find((machine) => !this.nodes.includes(machine))!;
+  async addNode(added = this.machines.find((machine) => !this.nodes.includes(machine))!): Promise<void> {
     await this.start(added);
     this.nodes = [...this.nodes, added];
   }
 
   /** Removes a member, and resolves with the id that it had. */
   async remove(removed: LifeNode): Promise<number> {
-    const id = (await this.ids()).get(removed)!;
-    await removed.endsWithZero(() => this.tideline(`cluster remove ${id}`));
+    const ids = await this.idsOn(removed);
+    await removed.endsWithZero(async () => {
+      for (const id of ids) await this.tideline(`cluster remove ${id}`);
+    });
     this.nodes = this.nodes.filter((node) => node !== removed);
     removed.emptyDisk();
-    return id;
+    return ids[0];
   }
 
   async untilMayStop(id: number): Promise<void> {
     await this.tideline(`cluster may-stop ${id} --wait 1m`);
   }
 
-  /** Follows docs/upgrades.md. */
+  async untilMachineMayStop(machine: LifeNode): Promise<void> {
+    for (const id of await this.idsOn(machine)) await this.untilMayStop(id);
+  }
+
+  /** Follows docs/upgrades.md. The machine then runs `programs`. */
+  async restart(node: LifeNode, programs = node.programs): Promise<void> {
+    await this.untilMachineMayStop(node);
+    await node.stop();
+    node.programs = programs;
+    await this.start(node);
+  }
+
   async restartInTurn(): Promise<void> {
-    for (const [node, id] of this.shuffled([...(await this.ids())])) {
-      await this.untilMayStop(id);
-      await node.stop();
-      await this.start(node);
-    }
+    for (const node of this.shuffled(this.nodes)) await this.restart(node);
   }
 
   /** The folder belongs to one cluster, so all backups but the first add to it. */
@@ -187,7 +229,7 @@ export class Operator {
     for (const node of nodes) node.emptyDisk();
     await this.tideline('restore --data-dir', nodes[0].dataDir, `${this.site.folder}/backup`);
     await Promise.all(nodes.map((node) => this.start(node, nodes.length > 1 ? nodes : [])));
-    const counts = await countsOn(nodes[0], model);
+    const counts = await countsOn(nodes[0], model, this.site.logins?.operator);
     for (const [key, count] of acknowledged)
       if ((counts.get(key) ?? 0) < count) this.journal.problem(`the backup lacks event ${count} of ${key}`);
     model.cutTo(counts);

@@ -3,17 +3,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SeededRng } from '#kernel';
 import { freeBasePort } from '../../support/free-ports.js';
+import { hasPostgres, startPostgres } from '../../support/postgres-server.js';
 import { launchShortLivedServers } from '../../support/short-life-flags.js';
 import type { Sleeper } from '../sleeper.js';
 import { Verdicts, counts } from '../verdicts.js';
 import { CHORES, DEPLOY, deployFirst } from './chores.js';
+import { RealDatabase } from './database.js';
 import { Journal } from './journal.js';
 import { Life } from './life.js';
 import { MACHINES, Operator } from './operator.js';
 import { realSite } from './real-site.js';
+import { SHAPES, type Shape } from './shapes.js';
 
-/** A run of at least so many minutes ends with a restore of the whole cluster. */
-const WHOLE_RESTORE_MINUTES_MIN = 5;
+/** A run of at least so many minutes ends with a disaster, by default a restore of the whole cluster. */
+const DISASTER_MINUTES_MIN = 5;
 /** A writer's pause. The usual load fills two cores, so a quick run has less of it, and its restarts take less time. */
 const TURN_MS = { usual: 100, quick: 400 };
 
@@ -22,6 +25,8 @@ export interface LifeOptions {
   readonly seed: number;
   /** Only the chores whose names contain this text are done. Commas separate several texts. */
   readonly only: string;
+  /** A name of `SHAPES`. */
+  readonly shape: string;
   readonly quick: boolean;
   readonly keep: boolean;
 }
@@ -33,6 +38,7 @@ class LifeRun {
   readonly verdicts = new Verdicts();
   private readonly journal: Journal;
   private readonly life: Life;
+  private readonly shape: Shape;
 
   constructor(
     private readonly options: LifeOptions,
@@ -41,15 +47,16 @@ class LifeRun {
   ) {
     this.journal = operator.journal;
     this.life = new Life(operator, this.verdicts);
+    this.shape = SHAPES[options.shape];
   }
 
   async run(): Promise<void> {
     const { operator, options, journal, verdicts } = this;
     operator.takesDeploys = choresNamed(options.only).includes(DEPLOY);
-    await operator.startAll();
+    await this.shape.start(operator);
     await this.life.createTopics();
     await this.live(this.schedule());
-    if (options.minutes >= WHOLE_RESTORE_MINUTES_MIN && options.only === '' && this.goesOn) await this.restoreCluster();
+    if (options.minutes >= DISASTER_MINUTES_MIN && options.only === '' && this.goesOn) await this.surviveDisaster();
     console.log(
       `\ncalls   ${counts(journal.calls)}\nerrors  ${counts(journal.errors)}\nchores  ${counts(journal.chores)}\n`,
     );
@@ -67,6 +74,7 @@ class LifeRun {
   private *schedule(): Generator<string> {
     const names = choresNamed(this.options.only);
     const untilMs = performance.now() + this.options.minutes * 60_000;
+    yield* Object.keys(this.shape.chores ?? {});
     yield* deployFirst(this.operator.shuffled(names));
     for (;;) {
       for (const name of this.operator.shuffled(names)) {
@@ -80,20 +88,15 @@ class LifeRun {
     return this.life.live(async () => {
       for (const name of chores) {
         if (!this.goesOn) break;
-        await this.life.doChore(name, () => CHORES[name](this.operator));
+        await this.life.doChore(name, () => (this.shape.chores?.[name] ?? CHORES[name])(this.operator));
       }
     });
   }
 
-  /** Follows the restore with Compose in docs/backup.md. The application then starts again, and lives through two further chores. */
-  private async restoreCluster(): Promise<void> {
-    const { operator } = this;
-    await this.life.doChore('restored cluster', async () => {
-      const backup = await operator.backUp();
-      await Promise.all(operator.nodes.map((node) => node.stop()));
-      await operator.restore(backup, operator.nodes);
-      operator.model = backup.model;
-    });
+  /** The application starts again after the disaster, and lives through two further chores. */
+  private async surviveDisaster(): Promise<void> {
+    const { name, recover } = this.shape.disaster;
+    await this.life.doChore(name, () => recover(this.operator));
     if (this.goesOn) await this.live(['rolling restart', 'replaced disk']);
   }
 }
@@ -103,7 +106,14 @@ export const runLife = async (options: LifeOptions, sleeper: Sleeper, say: (text
   const folder = mkdtempSync(join(tmpdir(), 'tideline-life-'));
   say(`seed ${options.seed}, ${options.minutes} minutes from ${new Date().toISOString()}, data in ${folder}`);
   if (options.quick) launchShortLivedServers();
-  const site = realSite(folder, await freeBasePort(MACHINES), options.quick ? TURN_MS.quick : TURN_MS.usual);
+  const postgres = hasPostgres('the part `rentals` of the life') ? await startPostgres() : null;
+  const site = realSite({
+    folder,
+    basePort: await freeBasePort(MACHINES),
+    turnMs: options.quick ? TURN_MS.quick : TURN_MS.usual,
+    database: postgres && (await RealDatabase.create(postgres)),
+    logins: SHAPES[options.shape].logins ?? null,
+  });
   const operator = new Operator(site, new Journal(say), new SeededRng(options.seed));
   const killAll = (): Promise<unknown> => Promise.all(operator.machines.map((machine) => machine.kill()));
   process.once('exit', () => void killAll());
@@ -112,6 +122,7 @@ export const runLife = async (options: LifeOptions, sleeper: Sleeper, say: (text
   const run = new LifeRun(options, operator, sleeper);
   await run.run().catch((error: Error) => run.verdicts.report('the run came to its end', [String(error.stack)]));
   await killAll();
+  await postgres?.stop();
   if (run.verdicts.problems > 0 || options.keep) console.log(`data and logs are kept in ${folder}`);
   else rmSync(folder, { recursive: true, force: true });
   return run.verdicts.problems;

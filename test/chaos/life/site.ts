@@ -1,5 +1,26 @@
 import type { Ended } from '../../support/command-line.js';
+import type { Database } from './database.js';
 import type { Part } from './part.js';
+
+export type Programs = 'standalone' | 'separate' | 'previous release';
+
+/** The distance of each port from a machine's base port. The last two are the HTTP ports of separate programs. */
+export const PORTS = {
+  http: 0,
+  native: 1,
+  nest: 2,
+  redis: 3,
+  grpc: 4,
+  kafka: 5,
+  log: 10,
+  logHttp: 30,
+  viewsHttp: 31,
+} as const;
+
+export interface Login {
+  readonly user: string;
+  readonly password: string;
+}
 
 export interface Launch {
   readonly name: string;
@@ -7,6 +28,8 @@ export interface Launch {
   readonly args: readonly string[];
   /** The text of the file for `--views`. */
   readonly views: string;
+  /** The programs that the machine runs. The default is a standalone node of today's release. */
+  readonly programs?: Programs;
 }
 
 export interface NodeProcess {
@@ -23,6 +46,10 @@ export interface Site {
   readonly basePort: number;
   /** The parts of the application that run here. */
   readonly parts: readonly Part[];
+  /** Null unless a part uses it. */
+  readonly database: Database | null;
+  /** The users as whom the operator and the application log in; null if the cluster has none. */
+  readonly logins: { readonly operator: Login; readonly application: Login } | null;
   /** The `--memory-max` with which the nodes begin. */
   readonly memoryBytesMax: number;
   /** Returns the pause before a writer's next write, and before the next probe of the nodes. */

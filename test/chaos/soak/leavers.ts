@@ -6,7 +6,7 @@ import { fetch as kafkaFetch, joinGroup, writeRequest } from '#kafka';
 import { randomBelow } from '#kernel';
 import { service } from '../../e2e/grpc/grpc-client.js';
 import type { Application } from '../life/application.js';
-import { PORTS } from '../life/nodes.js';
+import { PORTS } from '../life/site.js';
 import { watchedViews, type Visit } from './visit.js';
 
 /** A caller leaves at once, while the node prepares its answer, or in the middle of a stream. */

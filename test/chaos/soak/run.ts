@@ -68,7 +68,7 @@ export interface SoakOptions {
 
 /** The site has those parts of the life test that write a fixed set of keys, or keys that expire. */
 const soakSite = (folder: string, basePort: number): Site => {
-  const site = realSite(folder, basePort, TURN_MS);
+  const site = realSite({ folder, basePort, turnMs: TURN_MS, database: null, logins: null });
   return {
     ...site,
     parts: [payments, carts, meter, visits, bank, board, visitors({ ...LEAVERS, ...GUESTS })],

@@ -10,6 +10,7 @@ import { carts } from '../../chaos/life/parts/carts.js';
 import { meter } from '../../chaos/life/parts/meter.js';
 import { orders } from '../../chaos/life/parts/orders.js';
 import { payments } from '../../chaos/life/parts/payments.js';
+import { rentals } from '../../chaos/life/parts/rentals/rentals.js';
 import { visits } from '../../chaos/life/parts/visits.js';
 import type { RunResult } from '../run.js';
 import { Balancer } from './balancer.js';
@@ -31,15 +32,15 @@ import { SeededSite } from './seeded-site.js';
 import { Simulation } from './simulation.js';
 
 /** The life test's parts that need no socket. */
-const PARTS = [orders, payments, billing, carts, meter, visits, bank, board];
+const PARTS = [orders, payments, billing, carts, meter, visits, bank, board, rentals];
 const CHORES_PER_RUN = 2;
 const NOTES_SHOWN = 60;
 
 const TRAITS: Readonly<Record<string, Omit<SeededChore, 'run'>>> = {
-  [DEPLOY]: { needs: [orders] },
+  [DEPLOY]: { needs: [orders, rentals] },
   'replaced disk': { isRough: true },
-  'raised version': { needs: [orders, meter, visits] },
-  'changed retention': { needs: [payments, billing, visits, bank] },
+  'raised version': { needs: [orders, meter, visits, rentals] },
+  'changed retention': { needs: [payments, billing, visits, bank, rentals] },
   split: { needs: PARTS.filter((part) => part !== meter) },
   'burst of bad events': { needs: [payments], isRough: true },
   'full memory': { isRough: true },
@@ -107,6 +108,7 @@ export const seedsOfAllChores = (): number[] =>
 /** A run has few parts, because many short runs meet more starts, stops and changes than few long ones. */
 const partsOf = (chores: readonly string[], simulation: Simulation): Part[] => {
   const parts = new Set(chores.map((name) => simulation.pick(SEEDED_CHORES[name].needs ?? PARTS)));
+  if (process.env['RENTALS']) parts.add(rentals);
   if (parts.has(billing)) parts.add(orders);
   return [...parts];
 };

@@ -26,7 +26,7 @@ import {
 } from '#platform';
 import type { Bookmark } from '#wire';
 import { inMemoryCatalog } from '../../../libs/catalog/src/testing/index.js';
-import { MemorySink, MemorySource } from '../../../libs/kernel/src/testing/index.js';
+import { MemorySink, MemorySource, type MemoryDatabase } from '../../../libs/kernel/src/testing/index.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
 import { NodeCode, type Releases } from '#view-files';
 import type { Launch } from '../../chaos/life/site.js';
@@ -58,6 +58,8 @@ export class SeededNode {
   heapBytes = 0;
   /** How far the machine's wall clock is ahead of the right time. It is negative for a clock that is behind. */
   clockAheadMs = 0;
+  /** The database of its `--postgres`; null for the simulation's. */
+  database: MemoryDatabase | null = null;
   /** Its way to the simulation's database; null unless its present process has asked for one. */
   source: MemorySource | null = null;
   /** Null unless its present or last process has `--deploys`. */
@@ -203,7 +205,7 @@ export class SeededNode {
       transportWith: () => transport,
       lookUp: async () => [],
       openCatalog: async () => this.catalog,
-      intakeSourceOf: () => (this.source = new MemorySource(this.simulation.database, io)),
+      intakeSourceOf: () => (this.source = new MemorySource(this.database ?? this.simulation.database, io)),
       outletSinkOf: () => new MemorySink(this.simulation.tables, { server: this.simulation.test.io, client: io }),
       joinKeyOf: () => null,
       joinSecretOf: () => null,

@@ -3,11 +3,13 @@ import { TidelineClient, json } from '#client';
 import { systemScheduler } from '#kernel';
 import { AppendedBatches, ImportPosition } from '../../../apps/cli/src/import/appended-batches.js';
 import { SimulatedDisk } from '../../../libs/storage/src/testing/index.js';
+import { OWN_SLOT } from '../../chaos/life/operator.js';
 import type { Part } from '../../chaos/life/part.js';
 import type { Launch, NodeProcess, Site } from '../../chaos/life/site.js';
 import type { Ended } from '../../support/command-line.js';
 import { runCommand, runProgram } from './command-line.js';
 import { deployText } from './deploy-command.js';
+import { SeededDatabase } from './seeded-database.js';
 import { BASE_PORT, FOLDER, type SeededCluster } from './seeded-cluster.js';
 
 /** Every node is started with these in `--topics`. */
@@ -22,6 +24,8 @@ export class SeededSite implements Site {
   readonly folder = FOLDER;
   readonly basePort = BASE_PORT;
   readonly memoryBytesMax = 8 * 1024 * 1024;
+  readonly logins = null;
+  readonly database: SeededDatabase | null;
   private readonly files = new Map<string, string>();
   private readonly backupDisk: SimulatedDisk;
 
@@ -30,6 +34,7 @@ export class SeededSite implements Site {
     readonly parts: readonly Part[],
   ) {
     this.backupDisk = new SimulatedDisk(systemScheduler, cluster.simulation.rng.fork());
+    this.database = parts.some(({ usesDatabase }) => usesDatabase) ? new SeededDatabase(cluster.simulation) : null;
   }
 
   turnMs(): number {
@@ -38,6 +43,7 @@ export class SeededSite implements Site {
 
   launch({ name, args, ...launch }: Launch): NodeProcess {
     const node = this.cluster.node(name);
+    if (args.includes(OWN_SLOT)) node.database = this.database?.twin ?? null;
     node.start({ ...launch, args: [...args, `--topics=${FIRST_TOPICS.join()}`] });
     return { ended: node.process!.ended, stop: (signal) => node.stop(signal) };
   }

@@ -27,11 +27,15 @@ const KINDS: Readonly<Record<string, JobsOptions>> = {
 };
 
 /** The options of a client that prefers this node, as docs/redis.md#failover describes. */
-const through = ({ nodes }: Application, first: number) => ({
+const through = ({ nodes, site: { logins } }: Application, first: number) => ({
   connection: {
     name: 'mymaster',
     sentinels: nodes.map((_, i) => nodes[(first + i) % nodes.length].redisAddress),
     maxRetriesPerRequest: null,
+    username: logins?.application.user,
+    password: logins?.application.password,
+    sentinelUsername: logins?.application.user,
+    sentinelPassword: logins?.application.password,
   },
 });
 

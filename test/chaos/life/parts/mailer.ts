@@ -8,7 +8,12 @@ import type { Reading } from '../reading.js';
 const TIMES = { sessionTimeout: 10_000, maxWaitTimeInMs: 500 };
 
 const mail = async (app: Application, reading: Reading): Promise<void> => {
-  const kafka = new Kafka({ brokers: app.nodes.map((node) => node.kafkaAddress), logLevel: logLevel.NOTHING });
+  const login = app.site.logins?.application;
+  const kafka = new Kafka({
+    brokers: app.nodes.map((node) => node.kafkaAddress),
+    logLevel: logLevel.NOTHING,
+    sasl: login && { mechanism: 'scram-sha-256', username: login.user, password: login.password },
+  });
   const consumer = kafka.consumer({ groupId: 'mailer', ...TIMES });
   // With `restart`, kafkajs goes on by itself.
   consumer.on(consumer.events.CRASH, ({ payload: { error, restart } }) => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster } from '#api';
 import { carts } from '../../../chaos/life/parts/carts.js';
+import { rentals } from '../../../chaos/life/parts/rentals/rentals.js';
 import { visits } from '../../../chaos/life/parts/visits.js';
 import type { Application } from '../../../chaos/life/application.js';
 import { withWrongClock } from '../wrong-clock.js';
@@ -32,7 +33,7 @@ const lease = async (app: Application): Promise<void> => {
  * application's streams and expiries go on, and the status names that node alone.
  */
 export const wrongClock: SeededChore = {
-  needs: [visits, visits, carts],
+  needs: [visits, visits, carts, rentals],
   run: async ({ operator, cluster, app }) => {
     const [[victim, id]] = operator.shuffled([...(await operator.ids())]);
     const state = { isWrong: true };

@@ -1,0 +1,49 @@
+import pg from 'pg';
+import type { PostgresServer } from '../../support/postgres-server.js';
+
+export interface Bike {
+  readonly station: string;
+  readonly cents: number;
+  readonly isBroken: boolean;
+}
+
+/** The team's own database, which has one table. No chore restores it, so it moves on while a backup ages. */
+export interface Database {
+  /** The value of `--postgres`. */
+  readonly url: string;
+  /** The rows that are committed. */
+  readonly bikes: ReadonlyMap<string, Bike>;
+  /** Commits a row, or with null its deletion. */
+  write(key: string, bike: Bike | null): Promise<void>;
+}
+
+export class RealDatabase implements Database {
+  readonly bikes = new Map<string, Bike>();
+
+  private constructor(
+    readonly url: string,
+    private readonly client: pg.Client,
+  ) {}
+
+  static async create({ url }: PostgresServer): Promise<RealDatabase> {
+    const client = new pg.Client(url).on('error', () => undefined);
+    await client.connect();
+    await client.query(
+      'CREATE TABLE bikes (id text PRIMARY KEY, station text NOT NULL, cents int NOT NULL, "isBroken" boolean NOT NULL)',
+    );
+    return new RealDatabase(url, client);
+  }
+
+  async write(key: string, bike: Bike | null): Promise<void> {
+    if (bike === null) {
+      await this.client.query('DELETE FROM bikes WHERE id = $1', [key]);
+      this.bikes.delete(key);
+      return;
+    }
+    await this.client.query(
+      'INSERT INTO bikes VALUES ($1, $2, $3, $4) ON CONFLICT (id) DO UPDATE SET station = $2, cents = $3, "isBroken" = $4',
+      [key, bike.station, bike.cents, bike.isBroken],
+    );
+    this.bikes.set(key, bike);
+  }
+}
