@@ -22,6 +22,7 @@ export type Stranger = Pick<Introduction, 'address'> & Partial<Introduction>;
 /**
  * Whether the clients of a node are better served by a node that its `join` option names. That holds for a restored node that is alone,
  * if the other serves the same data in an established cluster, or was restored earlier. Of two such nodes, exactly one gives way.
+ * Nodes with different join secrets cannot compare their clusters, so they only report each other, and both stay ready.
  */
 export const givesWay = (own: Introduction, { clusterId = '', standing, since = 0 }: Stranger): boolean => {
   if (own.standing !== 'alone' || originOf(clusterId) !== originOf(own.clusterId)) return false;

@@ -221,6 +221,7 @@ export class Mover {
       const isResting = metadata.places.get(group)?.move === null;
       const home = homes.get(group) ?? null;
       const voters = names.map(nodeOfCopy);
+      // A partition is led from its home region while it has a voter there. A spread topic's home is the first of its regions.
       const near = voters.filter((id) => home === null || metadata.members.nodes.get(id)?.region === home);
       return isResting ? [{ group, leader, voters: near.length > 0 ? near : voters }] : [];
     });

@@ -8,7 +8,8 @@ import { NEXT_BEAT_MS, type Reports } from './reports.js';
 
 /*
  * A recovery revives the metadata and each log at the point that a surviving node has reached. So each step of a split must reach the
- * other regions before the next one begins, and whatever survives is then a state from which the split can go on. Pure.
+ * other regions before the next one begins, and whatever survives is then a state from which the split can go on. For the same reason,
+ * children get far replicas beside those of their parents. The topic's calls wait about two more round trips between the regions. Pure.
  */
 
 /** Returns the nodes whose replicas would be revived if the region with most of the partition's voters were lost. */

@@ -9,7 +9,9 @@ import { handoversOf } from './view-handover.js';
 
 /*
  * A node that comes with an empty directory to the address of a member takes over from it. The member is removed in the usual way, and is
- * not given up: if it has the last replica of a partition, its disk may yet be found. Pure.
+ * not given up: if it has the last replica of a partition, its disk may yet be found.
+ *
+ * A takeover is decided when a node joins, and never by addresses alone, since members may swap their addresses when they restart. Pure.
  */
 
 type AddressedNode = Pick<NodeRecord, 'id' | 'addresses'>;

@@ -57,7 +57,10 @@ interface HostsNow {
   readonly isReplaced: (node: NodeId) => boolean;
 }
 
-/** The nodes without logs that are to host a partition's views. A leaving host stays until its successors serve and have all that it has. */
+/**
+ * The nodes without logs that are to host a partition's views. A leaving host stays until its successors serve and have all that it has.
+ * So does a host that is lost, because a node that returns and is no longer a host deletes its snapshots.
+ */
 export const decideHosts = (
   hosts: readonly NodeId[],
   { copies, candidates, isLeaving, serves, isReplaced }: HostsNow,

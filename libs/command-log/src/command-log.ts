@@ -128,7 +128,10 @@ export const viewOffsetOf = ({ offset, held }: Pick<Barrier, 'offset' | 'held'>)
 export const stableOffsetOf = ({ offset, held }: Pick<Barrier, 'offset' | 'held'>): Offset =>
   held === undefined ? offset : asOffset(held.transaction.firstOffset - 1);
 
-/** Returns the point at which a view has every acknowledged write, and judges expiry by the barrier's time. */
+/**
+ * Returns the point at which a view has every acknowledged write, and judges expiry by the barrier's time. An open record may have an earlier
+ * time than that. When it commits, it may bring back an entry, or continue a projection's state, that such a read has seen expired.
+ */
 export const readPointOf = (barrier: Barrier): ReadPoint => ({ offset: viewOffsetOf(barrier), time: barrier.time });
 
 export interface BarrierOptions {

@@ -5,6 +5,7 @@
  *     U+FFF9 · names of topics or views, with spaces between · U+FFFA · the text · U+FFFB
  *
  * A text that was cut may lack the end of a part. The part then reaches to the next one, or to the end of the text.
+ * A host of 0.4.0 marks nothing, so its messages are shown whole.
  */
 import { TidelineError } from './errors.js';
 

@@ -17,6 +17,8 @@ import type { HeartbeatResponse, VoteRequest } from './types.js';
  * **Assumption:** while one clock counts `promiseMs`, no other clock of the group counts more than `promiseMs / (1 − CLOCK_DRIFT_MAX)`, and
  * none stands still (as that of a suspended or migrated virtual machine may). Without the option nothing depends on clocks.
  *
+ * The promises also delay a failover: followers wait the full election timeout, even if they have seen the leader's connection end.
+ *
  * What keeps it sound:
  *  - A lease counts from the sending of the round, not from the response. Each read checks the lease against a fresh clock reading, so a
  *    leader that was paused finds its lease expired.

@@ -48,7 +48,10 @@ export class ConstrainedAppends implements ConstrainedWriter {
     return this.parts.declared.constrained.has(topic);
   }
 
-  /** A round takes no numbered batches. A client that is refused a producer id sends one batch at a time, each under a key. */
+  /**
+   * A round takes no numbered batches. A client that is refused a producer id sends one batch at a time, each under an idempotency key.
+   * Clients before 0.5.0 send it without a key.
+   */
   refuseSession(topic: string, code: 'method-not-allowed' | 'session-expired'): void {
     if (!this.has(topic)) return;
     const message = `topic ${topic} has constraints, so its batches have idempotency keys in place of a producer id`;

@@ -49,6 +49,9 @@ interface Audited {
  *       `constraints-pending`       `constraints-pending`    └─► `constraint-broken`, until the entries are mended
  *
  * Each gateway with constraints does this by itself. One that has just started knows nothing, so it covers a restore and its own past.
+ *
+ * While gateways differ, one with the constraints remembers an idempotency key at the coordinator, and one without them in the partition.
+ * A write that is repeated through both can therefore take effect twice.
  */
 export class ConstraintStatus implements StoredEntries {
   /** The reason why other processes may write without the constraints, or null. */

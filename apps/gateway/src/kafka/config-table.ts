@@ -128,7 +128,10 @@ export const isList = ({ type }: ConfigDefinition): boolean => type === TYPE.lis
 /** Whether Kafka's clients see the log time of records instead of their producers' timestamps. */
 export const usesAppendTime = ({ configs }: WithConfigs): boolean => configs?.[TIMESTAMP_TYPE] === 'LogAppendTime';
 
-/** Whether records are compressed in the log and in fetches. By default they are if their producer had compressed them. */
+/**
+ * Whether records are compressed in the log and in fetches. By default they are if their producer had compressed them. Other batches stay
+ * plain, since compressing them would cost CPU time on every write.
+ */
 export const compresses = ({ configs }: WithConfigs, wereCompressed: boolean): boolean => {
   const type = configs?.[COMPRESSION_TYPE] ?? 'producer';
   return type === 'producer' ? wereCompressed : type !== 'uncompressed';

@@ -94,7 +94,8 @@ export const unfinishedCommand = ({ fs, dataDir }: Site): string | null => {
  * interruption it can be run again.
  *
  * Each log skips the offsets that the old cluster may have used since. So a consumer, an ETag or a producer id from there matches nothing
- * new, and every offset that a group has committed lies within the log.
+ * new, and every offset that a group has committed lies within the log. Logs that the new cluster creates later skip nothing, because
+ * Kafka's consumers would count the gap as lag in every later topic.
  */
 export const foundCluster = async (site: Site, founding: Founding): Promise<string> => {
   const { fs, dataDir, rng } = site;

@@ -20,6 +20,9 @@ interface Traffic {
  * Tells whether a transaction of one partition should join the rounds of this client's other transactions. There it shares their writes,
  * while a batch of its own would be replicated between two rounds. It joins no rounds that are slow or stuck, because a batch does not
  * depend on the coordinator or on other partitions.
+ *
+ * A client sees only its own transactions. Many clients with one transaction each therefore join no rounds, and gain only from the
+ * coordinator's wait for fuller rounds (round-gathering.ts of the gateway).
  */
 export class RoundCompany {
   private readonly byTopic = new Map<string, Traffic>();

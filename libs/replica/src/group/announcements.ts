@@ -3,7 +3,7 @@ import type { Group } from './group.js';
 
 type Callback<Result> = (error: TidelineError | null, result: Result | null) => void;
 
-/** While a group keeps committing, this many announcements in a row are left out. */
+/** While a group keeps committing, this many announcements in a row are left out. So a spare follower gets its entries within 10 ms. */
 export const SKIPPED_MAX = 4;
 
 /**

@@ -42,6 +42,9 @@ export const listJournalFiles = (fs: FileSystem, directory: string): FoundFile[]
 /**
  * Reads the journal that one process has left. Its last write may be torn, as that of a segment may (segment/torn-write.ts): it is bad, one of
  * its sectors is still zero, and nothing follows it. A torn write was never acknowledged, so it is left out. Any other bad write is damage.
+ *
+ * Files are never reused, so a torn write always leaves zeros. The test errs only if the last write is damaged and its records have a sector
+ * of zeros themselves. That write is then dropped as torn, and only other replicas have it.
  */
 export class JournalContents {
   /** The chunks of each group, oldest first. */

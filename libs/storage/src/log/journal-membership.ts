@@ -11,6 +11,9 @@ import type { SegmentedLog } from './segmented-log.js';
  *        ▲                                                                  │
  *        └── backlog written, state saved ◄── leaving ◄── is quiet; or is cut, installed, repaired or closed
  *
+ * A log is busy when it gets two appends within a second. It is quiet when it has had none during a whole file of the journal, which takes
+ * 10 to 20 seconds.
+ *
  * A log leaves before it changes anything that it has written. Otherwise a replay would bring the old frames back.
  */
 export class JournalMembership implements JournalMember {

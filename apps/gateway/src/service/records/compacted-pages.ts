@@ -8,6 +8,7 @@ import { askMap, followingSplits, type Patience } from './map-calls.js';
 /*
  * A split moves no record, so a parent's compacted log still has the records of the keys that its children have now. Such a record is an
  * entry or tombstone in the view of an *heir*, with an offset from before the fence. It is shown in the parent until the heir replaces it.
+ * A key that its producer had put into a wrong partition keeps its old record in the parent, as it does in Kafka.
  */
 
 type Asked = Parameters<ViewQuery['compacted']>[0];

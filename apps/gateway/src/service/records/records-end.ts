@@ -48,7 +48,10 @@ export class RecordsEnd {
     return (await this.ends(user, target)).recordsEnd;
   }
 
-  /** Returns the end like `of`, or the offset after a later commit or abort marker that the log still has. */
+  /**
+   * Returns the end like `of`, or the offset after a later commit or abort marker that the log still has. Kafka's consumers are told this
+   * end, and their fetches take them past that marker. So they reach every end that they were told while aborted records were still open.
+   */
   async withMarkers(user: User, target: Target): Promise<Offset> {
     const { recordsEnd, markersEnd } = await this.ends(user, target);
     return asOffset(Math.max(recordsEnd, markersEnd));
