@@ -5,7 +5,7 @@ import type { World } from '../world.js';
 import type { StreamRoute } from './stream-operator.js';
 import { recordsOf, type Logged } from './topic-records.js';
 
-/* The times at which the events of a first topic count, by the rules in docs/internals.md for a topic without `delayMs`.
+/* The times at which the events of a first topic count, by the rules of partition-time.ts in libs/views for a topic without `delayMs`.
  * Only the time notes are taken from the hosts. */
 
 export const PUNCTUAL_MS = 1000;

@@ -23,6 +23,10 @@ export interface SnapshotDelayOptions {
 /**
  * Returns the partitions whose periodic snapshots can wait, because their views are large and they have changed little. `partitions` are
  * all that the host serves.
+ *
+ * By default, a large view's snapshots of one day thus take at most 16 times its new log plus six times its size. The price is that a start
+ * after a crash replays up to a sixteenth of the view's size more. A retention under eight hours shortens the wait to half of itself, so
+ * a compacted view with the default retention is written up to 48 times a day.
  */
 export const delayedAmong = (
   partitions: ReadonlySet<HostedPartition>,

@@ -20,7 +20,7 @@ export class Tally {
   }
 }
 
-/** One holder of data on a host. */
+/** One holder of data on a host. Views that are still on their way to the host count too, and so does what a snapshot has captured. */
 export interface Account {
   /** Empty if all views share the data. */
   readonly view: string;

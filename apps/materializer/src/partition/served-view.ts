@@ -102,7 +102,11 @@ export interface StreamStats {
   readonly waitsFor: StreamWait | null;
 }
 
-/** `refusal` says why the newest version cannot begin. @throws TidelineError if the served version is too early for the reader */
+/**
+ * `refusal` says why the newest version cannot begin. A later version than the reader's passes, since otherwise no host could serve in the
+ * middle of a rolling restart.
+ * @throws TidelineError if the served version is too early for the reader
+ */
 export const assertVersion = (view: string, { served = Infinity, versionMin = 0, refusal = '' }): void => {
   if (served >= versionMin) return;
   const needed = `it needs version ${versionMin} of view ${view}, which`;

@@ -50,6 +50,9 @@ interface Input {
  * the least answer of every partition of every stream that writes the topic, by this host's declarations. An answer stays true, so any host
  * may append a mark at any time. Hosts agree on a stream's results because they read the same marks, however their declarations differ.
  * A topic that follows Kafka has its intake as its only input.
+ *
+ * The log thus needs no list of inputs, and moving the time takes one append for each partition, not one for each of its inputs. A stream
+ * that is added as an input later holds the time until it has caught up, and its old events are late.
  */
 export class Marks {
   private readonly rounds = new Map<string, Promise<LeastTime>>();

@@ -1,10 +1,6 @@
 /*
  * Proves that the answers of several reads held at one moment. Time is counted in ticks, which only order the events of this process, so
- * the proof needs no clock. A flush of the view's change stream that reports no change extends the span in which an answer is known to hold:
- *
- *     members   asked ──── answered ═══════════════════ flush asked
- *     messages                asked ──── answered ═════ flush asked
- *                                                 └─ both held
+ * the proof needs no clock. docs/internals/views.md#live-queries explains how a flush gives each answer a span in which it has held.
  */
 
 let lastTick = 0;

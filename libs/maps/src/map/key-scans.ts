@@ -17,7 +17,10 @@ export const SCAN_SORTED_KEYS_MAX = 4096;
 const UNSCANNED_KEYS_ALLOWED = 65_536;
 const NO_HASHES = new Uint32Array(0);
 
-/** This note has the log time of a recent scan, in decimal digits. Each host has its own, and no result depends on it. */
+/**
+ * This note has the log time of a recent scan, in decimal digits. While it is valid, a start sorts the keys in the background, so that the
+ * first scan need not wait. Each host has its own note, and no result depends on it. A crash before the next snapshot loses it.
+ */
 export const SCANNED_NOTE = 'scanned';
 const NOTE_RENEWED_MS = 3_600_000;
 const NOTE_VALID_MS = 7 * 24 * 3_600_000;

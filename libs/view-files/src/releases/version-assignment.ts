@@ -1,4 +1,8 @@
-/* Decides which views get a new version when the code changes, and how each of those begins. Pure. */
+/*
+ * Decides which views get a new version when the code changes, and how each of those begins. Pure.
+ *
+ * A release could instead refuse changed code whose author has not raised the version. But then a stream could never be rolled back.
+ */
 import { TidelineError } from '#kernel';
 import { codeChangeOf, type AssignedVersion, type AssignedVersions, type VersionedView } from '#views';
 

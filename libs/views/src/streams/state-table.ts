@@ -19,7 +19,10 @@ export const STATE_SIZES = {
   /** A built-in fold keeps a larger state as a StateTable. */
   jsonBytesMax: 4 * 1024,
   tableBytesMax: 16 * 1024 * 1024,
-  /** One event or timer takes at most this many members out of a table because they are due. Later ones take the rest. */
+  /**
+   * One event or timer takes at most this many members out of a table because they are due. For the rest, a join's timer runs again at once,
+   * and that of sessions or windows a millisecond later.
+   */
   dueMembersMax: 1_000,
 };
 

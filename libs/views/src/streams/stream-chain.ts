@@ -363,6 +363,7 @@ export class StreamChain {
     const { definition } = this;
     if (next === undefined) return;
     if (next === null) return void (this.step = { effect: 'delete', key });
+    // Tables begin with the stream's own time, so all hosts switch to them at its first time note. A table stays one until its state ends.
     const open = this.time.hasOwnTime ? this.fold!.step.openTable : undefined;
     const step = (this.step = definition.putOf(key, next, definition.ttlMs, open && limitOfTables()));
     if (open === undefined || step.effect !== 'put' || step.value.length <= STATE_SIZES.jsonBytesMax) return;

@@ -53,7 +53,7 @@ export class StreamProjection extends Projection implements FoldTime {
   /** True for a test that has no present, in which no timestamp is in the future. */
   believesClocks = false;
   readonly outbox: StreamOutbox;
-  /** The records for the topic of `lateTo`. They get their places from `outbox`. */
+  /** The records for the topic of `lateTo`. They get their places from `outbox`. Snapshots, handovers and default reads wait for both outboxes. */
   readonly lateOutbox: StreamOutbox;
   readonly late: LateList;
   note: StreamNote;

@@ -136,7 +136,10 @@ export class Lane {
     });
   }
 
-  /** A record without a timestamp, which has 0 here, takes the time of its append. */
+  /**
+   * A record without a timestamp, which has 0 here, takes the time of its append. The results of `at` go into the log as send times, so the
+   * records that were appended before `at` was declared keep the order of their timestamps.
+   */
   private timed(given: LogRecord, nowMs: number): Taken {
     const { time, timestamps, keys, declared } = this;
     const at = this.met++;

@@ -60,7 +60,10 @@ interface Step extends Pick<Waiter, 'resolve' | 'reject'> {
  * Gathers the changes of a stream into rounds, and appends one round at a time. The steps of a table's copy come between the rounds.
  *
  * A record's timestamp is its transaction's commit time. Timestamps never go back, and never pass this node's clock, so streams can go by
- * them. The transactions before the stored position are only compared with the stored last one.
+ * them.
+ *
+ * The transactions before the stored position are only compared with the stored last one. That reveals a restore which has kept the server's
+ * id and timeline. A restore to within the second after that transaction shows only while the server's log is shorter than before.
  */
 export class ChangeWriter implements ChangeSink {
   /** All transactions before this position are appended. */

@@ -24,7 +24,10 @@ export interface TextRecord {
   readonly type?: string | undefined;
 }
 
-/** The place of a change: its transaction, and its number among that transaction's changes of the topic, from 1. */
+/**
+ * The place of a change: its transaction, and its number among that transaction's changes of the topic, from 1. A row's own position in
+ * PostgreSQL's log would not do, since several rows can have the same one.
+ */
 export interface ChangePlace {
   readonly position: number;
   readonly count: number;

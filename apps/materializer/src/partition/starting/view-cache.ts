@@ -81,6 +81,9 @@ const idOf = ({ topicId, view, partition }: SnapshotSource): string => `${topicI
 /**
  * Lets a start read derived views and indexes instead of computing them. This has what both share: the keys of the files, the choice of a
  * source's snapshot, and the limits of a write. See stored-indexes.ts, and stored-view.ts in derived/.
+ *
+ * Each view is stored at its own offsets, because one cut for sources and views would make all connected partitions freeze at once. A file
+ * of other code does not serve while its view is built again. That would give rows of old code for minutes, and double the view's memory.
  */
 export class ViewCache {
   readonly folder: CacheFolder;
