@@ -46,7 +46,8 @@ export interface AppendOptions {
   readonly partition?: number;
   /**
    * A call that is repeated with the same key within five minutes takes effect once and gets the same answer, also through REST. Time in
-   * which its partition could not take writes does not count.
+   * which its partition could not take writes does not count. A new leader counts all the time since the partition's last write as such an
+   * outage, so each restart or election may make a key last up to five minutes longer.
    */
   readonly idempotencyKey?: string;
 }

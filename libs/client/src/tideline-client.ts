@@ -402,6 +402,10 @@ export class TidelineClient {
    * transactions, with 64 MiB, wait in a cluster. Those within one partition each take one of its idempotency keys, so it sustains about
    * 3,300 a second.
    *
+   * A transaction within one partition usually costs one replicated write, and one across partitions costs three. So does one that has both a
+   * command and other writes, since the node must first try the command. A client with many transactions in flight may also choose the slower
+   * way for a partition, so that the cluster commits them together.
+   *
    * Errors: as `append` · `timeout` (outcome `rejected`: other writers have kept changing its reads) · `transaction-open`
    */
   transaction<Result>(work: TransactionFunction<Result>, options?: TransactionOptions): Promise<Result>;

@@ -80,6 +80,7 @@ export interface TransactionScope {
   /**
    * Deletes an entry at the commit. Later reads of the transaction see what that does through `belongsTo`, at any depth: a row that goes
    * with the entry is missing, and a field with `onDelete: 'null'` is null. The rows below the entry then become conditions of the commit.
+   * The node tells the client which rows those are, so the program needs no declaration of their topics.
    * Such a read fails with `forbidden` if its answer may depend on rows that the user may not read, with `request-too-large` if the commit
    * would have more than 4,096 writes, and with `unsupported-version` at a node of 0.5.0.
    */

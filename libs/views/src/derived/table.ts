@@ -214,8 +214,9 @@ export class Table<Row> extends Rows<Row, string> {
    * Combines each row with every row of `other` that has the same value, as SQL's `JOIN … ON`. Both sides may have any number of rows with
    * one value, but the view halts while a value has more than `pairsMax` pairs. Where the value is the key of `other`, `join` is cheaper.
    *
-   * The key of a result is that of the row, `/`, and that of its partner, written as by `groupKey`. In a partitioned view, each host reads
-   * and indexes both tables whole.
+   * The key of a result is that of the row, `/`, and that of its partner, written as by `groupKey`, so a further `joinMany` escapes the `/`.
+   * To choose other keys, go on with a `groupBy` of the fields that tell the rows apart, `.aggregate({ rows: collect((row) => row) })` and
+   * `.map(({ rows }) => rows[0])`. In a partitioned view, each host reads and indexes both tables whole.
    */
   joinMany<Other, Value extends JoinValue, Next>(
     other: Table<Other>,

@@ -405,7 +405,7 @@ export class TestViews {
 
 /**
  * Runs derived views and streams, and the projections that they read, without a node. `now` is the log time at the start, by default 0.
- * Streams keep their time as on a node: events with old timestamps are a history, which ends ten seconds after the last one. Each read is a
+ * Streams keep their time as on a node: events with old timestamps are a backlog, which ends ten seconds after the last one. Each read is a
  * default read. Without `now`, no timestamp counts as far in the future.
  * @throws TidelineError `bad-option` for views that a node would refuse
  */

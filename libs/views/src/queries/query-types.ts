@@ -76,10 +76,12 @@ export type KeyFieldOf<Row> = KeyPathOf<FieldsOf<Row>>;
 /**
  * The indexes of a topic or view, each as a list of fields. An index serves a query that gives values for its first fields, and bounds or sorts by
  * the next: `['author', 'createdAt']`. A field that holds a list gives an item for each element. Conditions on later fields are checked on the
- * items, up to 200,000 of them, and conditions on other fields on the rows, up to 10,000.
+ * items, up to 200,000 of them, and conditions on other fields on the rows, up to 10,000. A query with more than about eight conditions may
+ * check fewer items and bytes, in proportion.
  *
- * There are up to 16 indexes of 8 fields. An item holds its fields' values and its key. Each node builds the indexes when it
- * starts, so `by` can change without a new version.
+ * There are up to 16 indexes of 8 fields. An item holds its fields' values and its key. A node builds new indexes at a deploy or at its start,
+ * so `by` can change without a new version. A starting node is ready only when it has built them, and until then passes the queries that need
+ * them on to another host.
  */
 export type By<Row> = readonly (readonly FieldOf<Row>[])[];
 
@@ -150,6 +152,8 @@ type Condition<Value, Emptiness extends boolean = never> = AnyOf<Value> | Operat
  * `$key` is the entry's key. `or` lists alternatives, of which one must hold; with values instead of objects, it is a field of that name.
  * A query has up to 32 different fields, 100 conditions, 16 of them with `contains` or `endsWith`, 10,000 values and 4 levels of `or`.
  * Its texts with `mode: 'insensitive'` have up to 2,000,000 characters together.
+ *
+ * A field that is declared as a date is compared as a moment, even if its stored text is a plain date or has six decimal places.
  */
 export type Where<Row> = {
   [Name in FieldOf<Row>]?:

@@ -147,6 +147,7 @@ export interface StreamOptions {
   /**
    * The response to a function that throws: `dead-letter` skips the event and lists it. With `halt`, or while the list is full, the stream
    * pauses at it until the code or the row of its lookup is corrected. The default is `halt` if a topic that the stream reads has that option.
+   * If a function throws when a timer closes a window or a session, the stream lists that result, and keeps the key's other open ones.
    */
   readonly onError?: 'dead-letter' | 'halt';
   /**
@@ -160,7 +161,10 @@ export interface StreamOptions {
    * The topic for the events that come too late for the stream's state. Each goes there exactly once, with its key, value, type, timestamp
    * and headers, and changes no state and no result. Such events are counted and listed, but the status reports no problem.
    * - A named topic must exist. A declared one is created, and must declare the types of the events; their values are not checked again.
-   * - The stream pauses while the topic is missing or takes no writes.
+   * - The option belongs to the `to` that follows the call with the state. If a `flatMap` comes before that call, one late item sends the
+   *   whole source event to the topic, and the event's other items change nothing either.
+   * - The stream pauses while the topic is missing or takes no writes. A default read of a derived view on the topic waits for its records.
+   * - `tideline erase` on the source removes a key's events from the list of late events, but not from this topic. Erase the key here too.
    * - Raise the version when you add, change or remove the option. A version with it begins once all nodes run 0.6.0 or later.
    */
   readonly lateTo?: string | DeclaredTopic;

@@ -59,7 +59,13 @@ interface Declared {
 
 const ON_DELETE = ['delete', 'null', 'refuse'] as const;
 
-/** The deletion of a parent deletes a row that names it, sets the row's field to null, or is refused. */
+/**
+ * The deletion of a parent deletes a row that names it, sets the row's field to null, or is refused.
+ *
+ * With `null`, the row keeps its expiry, its exact numbers, and the members that the schema does not know. `topic` refuses the declaration if
+ * the schema allows no null in the field. If only some rows cannot take the null, because of a `refine` or a `unique`, the node refuses to
+ * delete their parent.
+ */
 export type OnDelete = (typeof ON_DELETE)[number];
 
 /** The long form of a parent in `belongsTo`. A text is the topic's own name. */
@@ -95,7 +101,11 @@ export interface TopicOptions extends GivenTopicSettings {
    * How long after its timestamp, or its time by `at`, a producer may append an event, in ms from 1 up to 30 days. A stream with a state holds each event back for
    * that long, in memory, and applies the events in the order of their timestamps. So none of them is late, and the results come that much
    * later. The time of outages does not count. Without the option, streams apply events at once, and expect them within a second.
-   * A changed value needs no new version of a stream, and counts for the events from then on.
+   * - Events of the same millisecond in different partitions have no order among them.
+   * - A stream behind several topics waits for the greatest of their delays. A stream behind another one with a state takes the records in the
+   *   order in which that stream made them.
+   * - A changed value needs no new version of a stream, and counts for the events from then on. A stream's time never goes back, so after you
+   *   raise the value, the stream stands still until it is that far behind.
    */
   readonly delayMs?: number;
   /**
@@ -287,6 +297,7 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
  * - A value is refused if it lacks a field whose default is generated, such as an id or the time. Typed clients fill those in.
  * - A put needs a key. Of Redis's commands, `set`, `setnx`, `getset`, `mset` and `msetnx` are puts; Redis cannot append events.
  * - An event needs no key, but a fold skips and lists one without.
+ * - Deletions and changes of expiry are accepted, since they have no value to check.
  * - A key must be in its own partition, so librdkafka needs `partitioner=murmur2_random`. A topic that was split forwards the record.
  * - What the cluster appends for `expiredTo` and `publishTo` is not checked. The target of `publishTo` is declared with `value`, and that
  *   of `expiredTo` with `value` or with the events `expired` and `evicted`.
@@ -328,6 +339,8 @@ const problemOf = (name: string, options: GivenOptions): string | null => {
  * - Kafka and Redis can only put to a topic that is a mere parent, and delete in one that is none. Commands can only delete or set an expiry.
  * - A parent takes no TTL, eviction or clear, and cannot be deleted before its children's topics. Neither it nor a topic with constraints
  *   is the target of a stream, `publishTo` or `expiredTo`.
+ * - A constraint that names a list, or a field that the schema lacks, causes a warning when the node starts. The dry run fails for such a
+ *   field, and for a list that the schema demands.
  * - The status has `constraints-pending` until all processes declare them, and `constraint-broken` while stored entries break one.
  *
  * With `postgres: { table }`, `{ outbox }` or `{ messages }` the topic is *followed*. A cluster with `--postgres` binds it to that source,
