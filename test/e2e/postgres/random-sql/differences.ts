@@ -1,6 +1,6 @@
 /**
  * The differences from SQL that nothing refuses, each with the form that gives SQL's answer. The generator departs from the word-for-word
- * form only through this list, and the table "From SQL to calls" in docs/derived-views.md names each entry.
+ * form only through this list, and docs/derived-views.md#where-javascript-differs-from-sql names each entry.
  *
  * One more has no form here, so no column has its value: the text `""` is also the key of the empty text's group, which `join` then finds.
  */
