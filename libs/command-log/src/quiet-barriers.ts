@@ -15,6 +15,9 @@ type Known =
 /**
  * Gets the barriers of reads. To promise the present time, an idle log must append a time record, and its offset adds to the lag of every
  * consumer group. Until an entry is due in one of the topic's views, a read does not need that promise.
+ *
+ * An idle log still takes an offset, at most once a second, for an expiry, for a snapshot that its retention needs, for a read of a key's
+ * history, and for the TypeScript client's `endOffset` or tail from the end.
  */
 export class QuietBarriers {
   private readonly known = new WeakMap<LogTopic, Known[]>();

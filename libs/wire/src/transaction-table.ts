@@ -106,7 +106,11 @@ export class TransactionTable {
     return this.begun.get(this.holding.values().next().value!)!;
   }
 
-  /** Returns why a transactional batch may not follow the table's batches and then the `uncommitted` ones, or null if it may. */
+  /**
+   * Returns why a transactional batch may not follow the table's batches and then the `uncommitted` ones, or null if it may. Unlike Kafka
+   * 4.2, this refuses a new batch that comes just after its producer's commit, because the commit is complete by then. Under Kafka's first
+   * protocol a repeated batch still succeeds, since it is stored already.
+   */
   refusalOf(batch: Uint8Array, uncommitted: readonly Uint8Array[] = []): TidelineError | null {
     const id = batchProducerId(batch);
     let last = this.lastOf(id);

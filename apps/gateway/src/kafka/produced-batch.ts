@@ -16,7 +16,10 @@ const NO_TIMESTAMP = -1;
 
 export interface ProducedBatch {
   readonly records: readonly RecordInput[];
-  /** The time of records without a timestamp. Whenever a record has one, a retry gets the same time. */
+  /**
+   * The time of records without a timestamp. It is the time of the append only if the batch has no timestamp at all. Otherwise it is the
+   * batch's first one, so that an idempotent producer's retry is the same batch.
+   */
   readonly createTime: number;
 }
 

@@ -59,7 +59,16 @@ const HISTORY_MS_MIN = 1_000;
 
 const majorityOf = (copies: number): number => Math.floor(copies / 2) + 1;
 
-/** Returns the configs that say what a consumer can expect of a topic with these settings. Defaults are left out. */
+/**
+ * Returns the configs that say what a consumer can expect of a topic with these settings. Defaults are left out. With the additions of
+ * `setConfigsOf`, a topic that no Kafka client has configured is described like this:
+ *
+ *     compacted                             `compact`, or `compact,delete` if it has a TTL
+ *     with a view, retention `all`          `compact`, with an endless `min.compaction.lag.ms`
+ *     with a view, and a time or a size     `compact,delete`, with those limits and that lag
+ *     with a view, retention `state`        `compact`; a consumer from the beginning gets the live keys, without their headers
+ *     without a view, or with `events`      `delete`, with `retention.ms` always set
+ */
 const impliedConfigs = (topic: ConfiguredTopic): TopicConfigs => {
   const { view, retention, partitions } = topic;
   // The log of a topic with this retention keeps no record for any certain time. Its view keeps every key.
@@ -187,7 +196,9 @@ export const configuredTopic = (
 
 /**
  * Returns what the edits change. The retention is null if they do not concern it. A compacted topic stays compacted, since its
- * view has the only copy of the older records. The cluster gives that view the TTL of the configs.
+ * view has the only copy of the older records. So under the policy `delete`, it keeps every record from then on, and of the older ones each
+ * key's latest. The cluster gives that view the TTL of the configs. A topic without a view gets none: under `compact` it only refuses
+ * records without a key, and keeps its whole log, or under `compact,delete` its retention.
  * @throws TidelineError `bad-option`
  */
 export const alteration = (

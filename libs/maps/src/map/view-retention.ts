@@ -98,7 +98,10 @@ export class ViewRetention {
     }
   }
 
-  /** Entries that have the default TTL get the new one, counted from their writes. An entry with another expiry keeps it. */
+  /**
+   * Entries that have the default TTL get the new one, counted from their writes. So do those whose record's own TTL equals the default. An
+   * entry with another expiry keeps it. If such an entry outlives its record, only lookups still find it.
+   */
   private *changeTtl({ atMs, ttlMs, formerMs }: TtlRecord): Generator<void> {
     if (atMs <= this.ttlChangedAtMs) return;
     const { state, writer } = this;

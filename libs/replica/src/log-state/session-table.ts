@@ -55,7 +55,10 @@ export interface SessionLimits {
   readonly idempotencyKeyMsMax: number;
 }
 
-/** Producers that are remembered after their eviction, per session of the table. Beyond them, a new producer is rejected as `overloaded`. */
+/**
+ * Producers that are remembered after their eviction, per session of the table. So a partition takes 110,000 producers within 15 minutes.
+ * Beyond them, a new producer is rejected as `overloaded`, which tells it to retry.
+ */
 const EVICTED_PER_SESSION = 10;
 
 export const SESSION_LIMITS: SessionLimits = {
@@ -176,7 +179,10 @@ export class SessionTable {
     return followsProducer(batch, producer) ? APPEND : this.checkRepeated(batch);
   }
 
-  /** The offsets of an evicted producer's batches are forgotten, so a retry is refused as one that is in the log already. */
+  /**
+   * The offsets of an evicted producer's batches are forgotten, so a retry is refused as one that is in the log already. A Kafka client
+   * gets `DUPLICATE_SEQUENCE_NUMBER`, without an offset.
+   */
   private checkEvicted(batch: Uint8Array, at: LogTime): SessionVerdict {
     const position = this.evicted.find(batchSessionLow(batch));
     if (position === undefined) {
