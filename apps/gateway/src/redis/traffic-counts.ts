@@ -7,7 +7,7 @@ const NONE = {
   errors: 0,
   inputBytes: 0,
   outputBytes: 0,
-  /** Reads outside scripts that found their key, and that did not. */
+  /** The reads that found their key, and those that did not. Reads in a script, or in a transaction that writes, do not count. */
   hits: 0,
   misses: 0,
 };

@@ -30,6 +30,7 @@ const describe = ({ name, kind, mayBlock, shape }: NamedCommand): Reply => {
   ]);
 };
 
+/** Returns the keys at the positions that the command's usage gives. So it leaves out the key after SORT's option `STORE`. */
 const keysOf = ({ shape }: NamedCommand, args: readonly Buffer[]): Buffer[] => {
   const { firstKey, lastKey, keyStep, countAt } = shape;
   const last = lastKey < 0 ? args.length + lastKey : lastKey - 1;

@@ -14,7 +14,11 @@ const cursorOf = (reply: Reply): Buffer | null => {
   return cursor?.tag === 'bytes' && cursor.value.toString() !== '0' ? cursor.value : null;
 };
 
-/** The answers to one job's commands that need more than entries, such as KEYS. They are kept for the job's later runs. */
+/**
+ * The answers to one job's commands that need more than entries: KEYS, DBSIZE, MEMORY USAGE and the pages of SCAN. They are kept for the
+ * job's later runs. Lua cannot pause within `pcall`, so a script begins again whenever it has to wait there, for such an answer or, on a
+ * separate gateway, for a key that it has not declared. It is stopped after ten seconds of that.
+ */
 export class OutsideAnswers {
   /** The memory of the questions. */
   bytes = 0;

@@ -14,7 +14,10 @@ import { errorReply } from '../errors.js';
 
 /** A receipt outlasts every attempt of its script by far, unless a gateway stands still. Lost time does not age it. See `mayHaveExpired`. */
 export const RECEIPT_TTL_MS = 10 * 60_000;
-/** A receipt keeps a reply up to this size. */
+/**
+ * A receipt keeps a reply up to this size. A repeated script gets `UNKNOWN` if its reply was longer. So it does if its database was split
+ * during the failover, or if its receipt may have expired.
+ */
 const REPLY_BYTES_MAX = 256 * 1024;
 /** The most unused keys that a gateway remembers for one partition. */
 const FREE_KEYS_MAX = 1024;

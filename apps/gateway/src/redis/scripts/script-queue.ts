@@ -48,7 +48,10 @@ interface Waiting extends ScriptPlace, ScriptAttempt {
 const GROUP_SCRIPTS_MAX = 256;
 const GROUP_MS = 100;
 const GROUP_MS_AFTER_CONFLICT = 10;
-/** The most by which the read point of a script's copies may precede its arrival. The log must then confirm the copies. */
+/**
+ * The most by which the read point of a script's copies may precede its arrival. The log must then confirm the copies. Time stands still at
+ * that point while the script runs, so on a busy partition its PTTL may be too high by this much.
+ */
 const POINT_AGE_MS_MAX = 25;
 const WAITING_MAX = 100_000;
 /** The most attempts of a script whose entries are changed by writers outside this queue. */

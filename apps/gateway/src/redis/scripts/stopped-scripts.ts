@@ -17,7 +17,10 @@ export interface StoppedScript {
 
 export type ScriptReport = Pick<StoppedScripts, 'stopped'>;
 
-/** Counts the scripts that a limit has stopped, logs at most one of them a second, and reports them to the cluster's status. */
+/**
+ * Counts the scripts that a limit has stopped, logs at most one of them a second, and reports them to the cluster's status. The stopped
+ * scripts of a separate gateway show only in the status that this gateway gives.
+ */
 export class StoppedScripts {
   private readonly logger = new Logger('redis');
   private loggedMs = Number.NEGATIVE_INFINITY;

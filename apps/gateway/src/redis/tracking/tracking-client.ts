@@ -14,7 +14,7 @@ export interface TrackingOptions {
   readonly choice: 'optin' | 'optout' | null;
   /** The id of the connection that receives the invalidations, or 0 for this one. */
   readonly redirect: number;
-  /** The client gets no invalidations for its own writes. */
+  /** The client gets no invalidations for its own writes, except for those of blocking commands, and for a change of the TTL alone. */
   readonly noLoop: boolean;
   /** The database that was selected. The user's right to the prefixes was checked there, and in the databases that the operator has named. */
   readonly database: number;
@@ -134,7 +134,7 @@ export class TrackingClient {
     this.keys.set(name, { partition, seenOffset });
   }
 
-  /** Notes that a running command may have written these keys of one partition. */
+  /** Notes that a running command may have written these keys of one partition. If it has changed nothing, their invalidation is needless. */
   wrote(database: number, keys: readonly Buffer[], { partition, appended }: PartitionAccess): void {
     const { ownAppends } = this;
     for (const { firstOffset, lastOffset } of appended) {
