@@ -165,7 +165,10 @@ export class CommittedRecords {
     return next;
   }
 
-  /** Gives a record without a timestamp the timestamp 0, wherever it is in its batch, so that readers can recognise it. */
+  /**
+   * Gives a record without a timestamp the timestamp 0, wherever it is in its batch, so that readers can recognise it. Its entry expires as
+   * if the record had arrived when this node read it.
+   */
   private meetUntimed(cursor: KafkaRecordCursor, nowMs: number): void {
     const { findings, settings } = this.topic;
     cursor.timestamp = 0;

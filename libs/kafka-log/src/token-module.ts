@@ -31,7 +31,10 @@ const THREAD = `import('node:worker_threads').then(async ({ parentPort, workerDa
 
 type ThreadAnswer = IssuedToken | { readonly failure: string };
 
-/** Gets tokens from the default export of a user's module. It runs in a thread, where it can neither block nor end the node. */
+/**
+ * Gets tokens from the default export of a user's module. It runs in a thread, where it can neither block nor end the node. The module is
+ * loaded again after it has crashed, or after a call has taken ten seconds.
+ */
 export class TokenModule implements TokenSource {
   readonly name: string;
   private thread: Worker | null = null;

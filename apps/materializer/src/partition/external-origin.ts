@@ -58,7 +58,10 @@ export const outdatedBy = (snapshot: MapView, ttlMs: number | null): string | nu
 
 /** The state that a view's partition keeps about its external topic, beside its entries. Snapshots include it. */
 export class ExternalOrigin implements ExternalRecords {
-  /** Emits the last offset that may still be in the log, if the log has lost records that the view has applied. */
+  /**
+   * Emits the last offset that may still be in the log, if the log has lost records that the view has applied. The view is then loaded
+   * again, and a read whose `minOffset` names a lost record waits until the new log has reached that offset.
+   */
   readonly diverged = new Subject<Offset>();
   /** Log times of deletions by key in latin1. They hide the older entry of a key that has moved between partitions. */
   readonly deletions = new Map<string, LogTime>();
@@ -126,7 +129,10 @@ export class ExternalOrigin implements ExternalRecords {
     );
   }
 
-  /** Whether other nodes must have the same digests. A map view depends on when it was loaded, and early timestamps on the node's clock. */
+  /**
+   * Whether other nodes must have the same digests, so that a difference is reported as `view-differs`. A map view depends on when it was
+   * loaded. A projection may rightly differ once a record's time has come from the node's own clock, as for a timestamp in the future.
+   */
   get isComparable(): boolean {
     const { external } = this.log.topics.find(({ id }) => id === this.target.id) ?? {};
     return this.isProjection && external?.findings.includes('early-times') === false;

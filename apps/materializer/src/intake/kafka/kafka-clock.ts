@@ -29,6 +29,12 @@ export interface Ends {
 /**
  * Tells the time of each of Kafka's partitions (PartitionTime) what our own log would say by itself: how far the clock has got, and when
  * there was an outage. Kafka does not say when a record was appended, so both follow from its answers about the partitions' ends.
+ *
+ * After an outage, the time waits for the producers to come back. How long they need follows from the defaults of Kafka's clients:
+ *
+ *     a partition has a new leader, and the brokers kept answering                  one second
+ *     the brokers took more than a second to answer                                 twice that time, up to 30 seconds
+ *     the brokers did not answer, or a leader changed while no node was watching    twice the outage, from 10 up to 30 seconds
  */
 export class KafkaClock {
   /** All records with an earlier send time are appended. */

@@ -26,7 +26,10 @@ const CREDIT = { topicBytes: 32 * 1024 * 1024, bytesMin: 64 * 1024, bytesMax: 2 
 const ASK_RETRY = { minMs: 20, maxMs: 500 };
 /** Producers learn of added partitions within five minutes. For twice that time, keys may be moving. */
 const GROWTH_MS = 600_000;
-/** Meanwhile a record waits this long for its key's earlier ones in other partitions, and longer for those in open transactions. */
+/**
+ * Meanwhile a record waits this long for its key's earlier ones in other partitions, and longer for those in open transactions. A default
+ * read waits with it.
+ */
 const MOVE = { pauseMs: 50, pausesMax: 20 };
 
 /** The part of HostedStreams that an intake works with. */
