@@ -10,6 +10,11 @@ The whole file is validated before anything is appended, with errors by line. Th
 
 For a topic with unique or belongsTo, the last row of each key is also checked against the other rows and the stored entries, and a row is appended after those that it needs. Rows that need each other share one transaction of at most 4,096 writes in 64 partitions. This also holds with --view.
 
+- A row that a later one replaces is appended too. If it breaks a constraint, it shares a transaction with the later row. If they do not fit in one, the import leaves it out and says so.
+- In a topic that is its own parent, a deletion has no effect if the file writes the key again.
+- The rows wait in a temporary file, which needs a few hundred bytes for each row beside the row itself. SQLITE_TMPDIR or TMPDIR names its folder.
+- A file with a record that has a condition or clears the view cannot be checked ahead. The import says so, appends the rows in their order, and stops at one that breaks a constraint.
+
 Rows that repeat a --key are reported, unless they are events or the topic has no view; the first 4 million keys are remembered. With --json the result is \`{topic, appended, repeatedKeys, unused}\`, or \`{view, appended, expired, leftOut}\`.
 
 With --timestamp, each record gets the time of its row instead of the present. Retention and times to live still count from the import.
