@@ -55,7 +55,9 @@ import { logFailed } from './group-errors.js';
 const COMMIT_SAVE_TIMEOUTS = 1;
 /**
  * Offsets that the first entry of a revived group skips (see `revive` in libs/raft). The lost voters can write that many records before
- * their offsets collide with new ones: nearly three hours at 100,000 records a second and partition.
+ * their offsets collide with new ones: nearly three hours at 100,000 records a second and partition. There is one exception. If the revived
+ * replica was a voter, as during a move of the home, it may keep writes that were never acknowledged. An old home that still runs may give
+ * their offsets to other records.
  */
 export const REVIVAL_OFFSETS = 1_000_000_000;
 /** Terms that a revived group skips after the last term that its copies know. */
