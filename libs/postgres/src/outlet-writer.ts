@@ -11,10 +11,15 @@ import { STAMP_OF_TABLES, namesOf } from './table-catalog.js';
 const PAGE_KEYS = 1000;
 /** The classes of errors that concern the connection, the server, a lock, a right or the statement. Any other one refuses a row. */
 const OF_NO_ROW = /^(08|0A|25|26|28|3D|3F|40|42|53|55|57|58|XX)/;
+const UNIQUE_VIOLATION = '23505';
+/** The outlet swaps unique values by deleting and inserting rows, and `replace` cannot always do that. */
+const SWAP_ADVICE =
+  'If this lasts although no two entries have that value, rows are swapping their values, and you must drop the constraint. ' +
+  'The outlet swaps none while a foreign key with ON DELETE CASCADE or SET refers to the table, and only up to 1,000 rows of one partition if the table has columns that no field fills';
 /** Foreign keys, and unique and exclusion constraints. */
-const CONFLICTS = new Set(['23503', '23505', '23P01']);
+const CONFLICTS = new Set(['23503', UNIQUE_VIOLATION, '23P01']);
 /** Another node has just created the same schema or table. */
-const DUPLICATES = new Set(['23505', '42P06', '42P07', '42710']);
+const DUPLICATES = new Set([UNIQUE_VIOLATION, '42P06', '42P07', '42710']);
 
 /**
  * Whether the team has made the database read-only. `ALTER SYSTEM` reaches an open session, but `ALTER DATABASE` does not.
@@ -267,7 +272,8 @@ export class PostgresOutletWriter implements OutletWriter {
     return connection.rows(sql, [...move, ...values], name).catch((error: TidelineError) => {
       const state = sqlStateOf(error);
       if (state === null || OF_NO_ROW.test(state)) throw error;
-      throw new TidelineError('invalid-value', error.message, { details: { isConflict: CONFLICTS.has(state) } });
+      const message = state === UNIQUE_VIOLATION ? `${error.message}. ${SWAP_ADVICE}` : error.message;
+      throw new TidelineError('invalid-value', message, { details: { isConflict: CONFLICTS.has(state) } });
     });
   }
 }

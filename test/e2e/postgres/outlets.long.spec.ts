@@ -212,7 +212,7 @@ test.each([
     await untilNames({ a: 'x', b: 'y' });
     await db.sql(`insert into notes values ('a')`);
     await putNames({ a: 'y', b: 'x' });
-    await db.untilProblem(/^outlet-stopped: .*"rows_name_idx"/);
+    await db.untilProblem(/^outlet-stopped: .*"rows_name_idx".*you must drop the constraint.*ON DELETE CASCADE/);
     expect(await db.sql('table notes')).toEqual([{ key: 'a' }]);
   });
 
