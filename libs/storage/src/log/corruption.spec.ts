@@ -492,7 +492,7 @@ describe('damage at rest', () => {
     test.each([0, 8192])('a lost half (at %d) prevents opening, since it may have held the newest vote', (position) => {
       close();
       disk.zero(STATE, position, 8192);
-      expect(open).toThrow('takes no part in it');
+      expect(open).toThrow('the node does not use it');
       expect(verifyDataDirectory(disk, 'data').problems).toContainEqual(
         expect.objectContaining({ severity: 'damage', file: STATE }),
       );

@@ -31,6 +31,6 @@ export const lostLog = (
 ): TidelineError =>
   new TidelineError(
     'storage-damaged',
-    `${why}. What this node has promised there is not known any more, so it takes no part in it: ${adviceOnLost(group, state)}`,
+    `${why}. This replica may have lost its vote or writes that it had acknowledged, so the node does not use it: ${adviceOnLost(group, state)}`,
     { details: { group, directory } },
   );
