@@ -67,10 +67,13 @@ export const registerBackupCommands = (program: Command): void => {
       'after',
       `
 A partition without a leader, or a trimmed one with a view that no host can give, is left out after a minute,
-or after --timeout. A new partition of a split may hold its parent back with it. Without a leader of the metadata
-nothing is saved, and the exit code is 1. An interrupted run leaves only partial/, which the next one removes.
-A folder belongs to one cluster. If all replicas of some records are damaged, the rest of their partition is
-saved, and their offsets are named (losses with --json).`,
+or after --timeout. A new partition of a split may hold its parent back with it. A version of a view that is
+rejected, or has never begun, does not hinder a backup. Without a leader of the metadata nothing is saved, and
+the exit code is 1. An interrupted run leaves only partial/, which the next one removes. A folder belongs to one
+cluster.
+
+If all replicas of some records are damaged, the rest of their partition is saved, and their offsets are named
+(losses with --json). Those offsets can include intact records nearby: see tideline salvage --help.`,
     )
     .argument('<folder>')
     .action((folder: string, _options: unknown, command: Command) => backUp(command, resolve(folder)));
@@ -92,7 +95,20 @@ machine's clock first, and take the backup with this version after the applicati
 states of the streams. The command needs memory for two copies of a partition's view, and says what it has
 changed (timeReset with --json). If log time is not ahead, the option changes nothing. --until takes a log time, also
 with --reset-time: after a wrong start, every time of the right clock lies before the leap, and leaves out all writes
-since that start.`,
+since that start.
+
+With --reset-time, the log times after the leap go back, so that the latest one is the present. The log times
+before the leap stay, so you can still read an entry as of such a time. If the logs show no leap that is long
+enough, the earlier times go back too, and the earlier entries expire that much sooner. That happens if a running
+node has followed a wrong clock slowly, for hours. Less than ten seconds ahead counts as not ahead.
+
+- Conditional writes keep their outcomes, and records keep their timestamps. A record that was written without
+  a timestamp has got the cluster's time, which is ahead until the nodes restart, even if the machines' clocks
+  are right again.
+- A stream's open sessions close in their usual time. Their start and end go back with log time, so the key's
+  next event prolongs a session if it comes within the gap.
+- A stream's open final windows close in their usual time too. They keep their wrong windowStart, and punctual
+  events go into their own windows.`,
     )
     .argument('<folder>')
     .option('--until <time>', 'restore the state at this log time, such as 2026-03-01T09:00Z or "2h ago"')
@@ -107,8 +123,16 @@ since that start.`,
 A damaged log keeps its intact records on both sides of the damage, and the list names the lost offsets (lost and
 viewLosses with --json). It is copied for that, and its old files are moved to the folder unused of the data
 directory. A partition whose log is missing keeps the entries of its last snapshot, or starts empty. If the
-journal is missing or damaged, each log keeps its records up to the first one that is lost. tideline.yaml is not
-read.`,
+journal is missing or damaged, each log keeps its records up to the first one that is lost. The list also names
+each view whose log is trimmed and whose snapshots are gone (view and lostViews with --json).
+
+The lost offsets can include intact records whose outcome is unknown. Those are the records of a transaction
+whose beginning or end was damaged. They also include the first batch after the damage if it has an idempotency
+key, because it may be the end of a large transaction whose conditions are lost.
+
+With a --catalog-url of PostgreSQL, the new cluster takes the old one's archive over. The database need not be
+up. Leave the option out if you salvage a copy of a disk while the old cluster still runs, as for a staging
+cluster. The new cluster then begins an empty archive of its own. tideline.yaml is not read.`,
     )
     .option('-y, --yes', 'skip the confirmation prompt')
     .action((options: DirectoryOptions & { yes?: boolean }, command: Command) => salvage(command, options));

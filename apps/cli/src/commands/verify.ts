@@ -16,7 +16,14 @@ export const registerVerifyCommand = (program: Command): void => {
       'after',
       `
 For a data directory it reads the logs, the snapshots and catalog.sqlite, and names each missing or older log and
-each view that the node could not build. It needs no database, and exits with 1 if it finds damage.
+each view that the node could not build. It needs no database, and exits with 1 if it finds damage. A damaged
+snapshot is only a warning if the node can build its view from another snapshot or from the log.
+
+The command cannot tell whether a separate materializer's snapshots reach their logs, which are on other nodes.
+A directory that was just restored or salvaged, or was last used by 0.6.0 or earlier, does not say which views
+its node runs. There, a projection whose snapshots are gone or too old is only a warning. If neither the file
+hosted-views nor a folder of snapshots names a projection, the command cannot know of it.
+
 For a backup it lists the times that can be restored and what each run lacks, and exits with 4 if the last run
 is incomplete.`,
     )
