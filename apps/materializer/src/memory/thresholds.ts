@@ -11,7 +11,7 @@ export interface MemoryLimits {
   readonly heapBytes?: number;
 }
 
-/** Each threshold as a share of its limit, with the host's reaction. docs/limits.md has this table for users. */
+/** Each threshold as a share of its limit, with the host's reaction. docs/limits.md has the thresholds that an operator notices. */
 const THRESHOLDS = {
   /** All accounts: the status warns, and the node gets no new replicas. The metadata's leader decides that, by the node's beats. */
   warning: [MEMORY_USED_MAX, 'memory'],
@@ -27,7 +27,10 @@ const THRESHOLDS = {
   writes: [1, 'memory-max'],
   /** All accounts, and a second copy of a partition: its rebuild for compaction waits. */
   conversions: [1, 'memory-max'],
-  /** The rows that derived views hold back until a transaction is whole: such a view is built anew. `feeds` limits them too. */
+  /**
+   * The changed rows that derived views hold back until a transaction is whole, or for a `joinMany` or `whereExists`: such a view is built
+   * anew, because a build keeps those rows outside the heap. Its last rows answer `stale` reads meanwhile. `feeds` limits those rows too.
+   */
   heldRows: [1 / 8, 'memory'],
   /** The former entries that pins keep: the oldest pins end. */
   pins: [1 / 16, 'memory'],
