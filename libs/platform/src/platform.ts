@@ -6,6 +6,7 @@ import { createHttpEdge, type HttpEdge } from './http/http-adapter.js';
 import { TidelineLogger } from './logger.js';
 import { systemMachine, type Machine } from './machine.js';
 import { Metrics } from './metrics.js';
+import { warningsOfLimits } from './options/option-checks.js';
 import type { TidelineOptions } from './options/options.js';
 import { PlatformModule } from './platform-module.js';
 import type { ErrorClaims } from './process-end.js';
@@ -50,6 +51,7 @@ export const openPlatform = (
     errorClaims,
   }: Partial<Pick<Platform, 'logger' | 'metrics' | 'machine' | 'errorClaims'> & Pick<Machine, 'clock'>> = {},
 ): Platform => {
+  for (const warning of warningsOfLimits(options)) logger.warn(warning);
   const { tlsCert: cert, tlsKey: key, peerCa: ca } = options;
   const tls = cert === null || key === null ? null : new TlsFiles({ cert, key, ca }, (message) => logger.log(message));
   let medianOfClocks = (): number | null => null;
