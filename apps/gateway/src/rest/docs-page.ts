@@ -106,7 +106,7 @@ const info = {
   title: 'Tideline',
   version: '1',
   description:
-    'A replicated append log with materialized, expiring map views. Errors are problem details (RFC 9457) with a stable code.\n\n' +
+    'Tideline is a server that keeps totals, joins and lists up to date. Errors are problem details (RFC 9457) with a stable code.\n\n' +
     'Unknown parameters and fields are refused. JSON may nest 64 levels, and may not have members named `__proto__`, `constructor` or `prototype`. ' +
     'JSON with more than 50,000 members gets 413, headers above 16 KiB get 431, and a body with a `Content-Encoding` gets 415. ' +
     "Times without a zone are in the node's zone.\n\n" +
@@ -138,7 +138,7 @@ const problem = {
   content: { 'application/problem+json': { schema: ref('Problem') } },
 };
 
-const FRONT_PAGE = `This is a node of Tideline, a replicated append log with materialized, expiring map views.
+const FRONT_PAGE = `This is a node of Tideline, a server that keeps totals, joins and lists up to date.
 
 /docs            the interface, for people
 /openapi.json    the same, for programs
