@@ -17,7 +17,7 @@ import type { RunResult } from './run.js';
 import { NODES_MAX } from './swarm.js';
 import { Violation } from './violation.js';
 
-const USAGE = `The simulator runs whole clusters, clients and faults in one process and in virtual time. See docs/correctness.md.
+const USAGE = `The simulator runs whole clusters, clients and faults in one process and in virtual time. See test/sim/README.md.
 
 npm run sim -- --seeds 300 [--from 1] [--minutes 10]    many seeds
 npm run sim -- --seed 42                                 one, exactly as it was

@@ -1,4 +1,4 @@
-/** An invariant does not hold. `invariant` is its number in docs/correctness.md. */
+/** An invariant does not hold. `invariant` is its number in test/sim/README.md. */
 export class Violation extends Error {
   constructor(
     readonly invariant: number,
