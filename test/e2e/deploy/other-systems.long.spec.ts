@@ -22,6 +22,8 @@ beforeEach(() => void (team = new DeployingTeam()));
     await team.start({ postgres: db.url, 'postgres-slot': db.slot });
     expect(await team.deploy(shop('cents'))).toMatch(served());
     expect(await team.ask('views/revenue/entries/all?consistency=stale')).toEqual({ n: 5000 });
+    const script = await team.deploy(shop('tip'), '--dry-run', '--postgres', db.url, '--postgres-slot', db.slot);
+    expect(script).toMatch(/^(-- .*\n)+-- the dry run has found no fault\nexit 0$/);
     expect(await team.deploy(shop('tip'))).toMatch(served());
     expect(await team.ask('views/revenue/entries/all?consistency=stale')).toEqual({ n: 500 });
 
