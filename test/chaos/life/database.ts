@@ -17,6 +17,12 @@ export interface Database {
   write(key: string, bike: Bike | null): Promise<void>;
 }
 
+/** Gives a new database the rows for the first table snapshot. */
+export const addFirstBikes = async (database: Database | null): Promise<void> => {
+  for (const n of [0, 1, 2, 3])
+    await database?.write(`bike-${n}`, { station: `station-${n}`, cents: 50 + 100 * n, isBroken: n === 2 });
+};
+
 export class RealDatabase implements Database {
   readonly bikes = new Map<string, Bike>();
 

@@ -8,7 +8,7 @@ import { launchShortLivedServers } from '../../support/short-life-flags.js';
 import type { Sleeper } from '../sleeper.js';
 import { Verdicts, counts } from '../verdicts.js';
 import { CHORES, DEPLOY, deployFirst } from './chores.js';
-import { RealDatabase } from './database.js';
+import { RealDatabase, addFirstBikes } from './database.js';
 import { Journal } from './journal.js';
 import { Life } from './life.js';
 import { MACHINES, Operator } from './operator.js';
@@ -53,6 +53,7 @@ class LifeRun {
   async run(): Promise<void> {
     const { operator, options, journal, verdicts } = this;
     operator.takesDeploys = choresNamed(options.only).includes(DEPLOY);
+    await addFirstBikes(operator.site.database);
     await this.shape.start(operator);
     await this.life.createTopics();
     await this.live(this.schedule());

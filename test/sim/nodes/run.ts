@@ -1,4 +1,5 @@
 import { CHORES, DEPLOY, deployFirst } from '../../chaos/life/chores.js';
+import { addFirstBikes } from '../../chaos/life/database.js';
 import { Journal } from '../../chaos/life/journal.js';
 import { Life } from '../../chaos/life/life.js';
 import { Operator } from '../../chaos/life/operator.js';
@@ -122,6 +123,7 @@ const live = async (cluster: SeededCluster, journal: Journal, chores: readonly s
   });
   const [balancer, delays] = [new Balancer(operator, cluster), new Delays(cluster)];
   operator.takesDeploys = chores.includes(DEPLOY);
+  await addFirstBikes(operator.site.database);
   await operator.startAll();
   await life.createTopics();
   await life.live(async (app) => {

@@ -27,16 +27,14 @@ const promptStepsOf = (app: Application): Set<number> =>
 const pick = <T>({ rng }: Application, items: readonly T[]): T => items[randomBelow(rng, items.length)];
 const anyStation = ({ rng }: Application): string => `station-${randomBelow(rng, STATIONS)}`;
 
-/** Chooses what the clerk does next: it adds a rider, closes one, or begins or ends a rental. */
+/** Chooses what the clerk does next: it closes a rider, ends a rental, or begins one, perhaps for a new rider. */
 const changesOf = (app: Application, { riders, rentals }: Tables): Pick<Step, 'riders' | 'rentals'> => {
   const { rng } = app;
-  if (riders.size < RIDERS_MIN)
-    return { riders: { [app.newKey('rider')]: { state: 'open', rentals: 0 } }, rentals: {} };
   const countedBy = (rider: string, by: number): Step['riders'] => ({
-    [rider]: { state: 'open', rentals: riders.get(rider)!.rentals + by },
+    [rider]: { state: 'open', rentals: (riders.get(rider)?.rentals ?? 0) + by },
   });
-  const rider = pick(app, [...riders.keys()]);
-  if (rentals.size > randomBelow(rng, RENTALS_MAX)) {
+  const rider = riders.size < RIDERS_MIN ? app.newKey('rider') : pick(app, [...riders.keys()]);
+  if (riders.has(rider) && rentals.size > randomBelow(rng, RENTALS_MAX)) {
     if (randomBelow(rng, 2) === 0) return { riders: { [rider]: { state: 'closed', rentals: 0 } }, rentals: {} };
     const [key, ended] = pick(app, [...rentals]);
     return { riders: countedBy(ended.rider, -1), rentals: { [key]: null } };
@@ -115,6 +113,7 @@ const checkView = async (app: Application): Promise<void> => {
 };
 
 const serve = async (app: Application): Promise<void> => {
+  await takeStep(app);
   while (await app.nextTurn()) {
     await pick(app, [takeStep, takeStep, changeBike])(app);
     await checkView(app);
