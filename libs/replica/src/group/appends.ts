@@ -223,6 +223,16 @@ export class Appends {
     const { core, uncommitted } = group;
     const { nodeId: node } = group.host;
     const logTime = group.logClock.nowAfter(batchSourceTime(batches[0]), group.configuration.voters);
+    if (group.host.wallClocks.awaitsPeers(group.configuration.voters)) {
+      this.reject(
+        new TidelineError(
+          'not-ready',
+          "the leader's machine was suspended, and it waits for the clocks of the other nodes",
+        ),
+        done,
+      );
+      return;
+    }
     // The session or idempotency key of a transaction is that of its last batch: without this one it has no effect.
     const last = batches.at(-1)!;
     const { sessions } = group.state;

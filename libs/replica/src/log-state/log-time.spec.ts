@@ -115,8 +115,18 @@ describe('log time', () => {
     const leader = new Leader(0);
     const [machine] = leader.voters;
     machine.offMs = machine.suspendedMs = 8 * HOUR_MS;
-    leader.pass(100);
     expect(leader.error).toBe(8 * HOUR_MS);
+  });
+
+  test('awaits the other clocks after a suspension, and goes on without the gap if they do not confirm it', () => {
+    for (const suspended of [3, 1]) {
+      const leader = new Leader(0, 0, 0);
+      const awaitsPeers = (): boolean => leader.voters[0].clocks.awaitsPeers([1, 2, 3].map(asNodeId));
+      for (const machine of leader.voters.slice(0, suspended)) machine.offMs = machine.suspendedMs = 8 * HOUR_MS;
+      expect([leader.error, awaitsPeers()]).toEqual([0, true]);
+      leader.pass(suspended === 3 ? 100 : 1100);
+      expect([leader.error, awaitsPeers()]).toEqual([suspended === 3 ? 8 * HOUR_MS : 0, false]);
+    }
   });
 
   test('advances at nine tenths of real time while the log is ahead of the clocks', () => {

@@ -10,6 +10,8 @@ const CORRECTION_RATE = 0.1;
 const LEAD_CORRECTION_RATE = 0.5;
 /** A shorter suspension of the machine is corrected like any other difference. */
 const SUSPENSION_MS_MIN = 1000;
+/** After a suspension, a leader waits up to this long for the other clocks to confirm it. They may have been suspended too. */
+const WAKING_MS = 1000;
 /** It takes this many clocks to outvote a wrong one. */
 const OUTVOTING_CLOCKS_MIN = 3;
 
@@ -29,6 +31,10 @@ export class WallClocks {
   private ownLead: number;
   private comparedAtMs: number;
   private suspendedMs: number;
+  /** The lead of the system's wall clock when it was last read. */
+  private wallLead: number;
+  /** The last suspension, with its end by the monotonic clock. It is null from WAKING_MS after that end. */
+  private waking: { readonly suspendedMs: number; readonly atMs: number } | null = null;
   private hasMedian = false;
   /** The last result of `clusterMs` as a lead, and when it was found by the monotonic clock. */
   private clusterLead = -Infinity;
@@ -41,6 +47,7 @@ export class WallClocks {
     private readonly clusterVoters: () => readonly NodeId[] = () => [],
   ) {
     this.ownLead = this.leadOf(clock.wallMs());
+    this.wallLead = this.ownLead;
     this.comparedAtMs = clock.monotonicMs();
     this.suspendedMs = clock.suspendedMs?.() ?? 0;
   }
@@ -83,20 +90,46 @@ export class WallClocks {
 
   private followedLead(): number {
     const nowMs = this.clock.monotonicMs();
+    this.noticeWaking(nowMs);
     const passedMs = nowMs - this.comparedAtMs;
     if (passedMs < COMPARE_EVERY_MS) return this.ownLead;
     this.comparedAtMs = nowMs;
     const wallLead = this.leadOf(this.clock.wallMs());
-    if (Math.abs(wallLead - this.ownLead) >= SUSPENSION_MS_MIN) this.countSuspension();
+    if (Math.abs(wallLead - this.ownLead) >= SUSPENSION_MS_MIN) this.countSuspension(nowMs);
     const correctionMax = CORRECTION_RATE * passedMs;
     this.ownLead = Math.min(Math.max(wallLead, this.ownLead - correctionMax), this.ownLead + correctionMax);
     return this.ownLead;
   }
 
-  private countSuspension(): void {
+  /**
+   * Counts a new suspension, and returns whether the machine has just woken from one. Writes have waited for that moment, so it must not
+   * go unnoticed until the next comparison. The length of a suspension is costly to read, so it is read only when the wall clock has jumped.
+   */
+  noticeWaking(nowMs: number): boolean {
+    const wallLead = this.clock.wallMs() - nowMs;
+    if (wallLead - this.wallLead >= SUSPENSION_MS_MIN) this.countSuspension(nowMs);
+    this.wallLead = wallLead;
+    if (this.waking !== null && nowMs - this.waking.atMs > WAKING_MS) this.waking = null;
+    return this.waking !== null;
+  }
+
+  /**
+   * Whether the machine has just woken, and the median of these voters' clocks is still from before the suspension. A record would get that
+   * time, and its time to live would end as soon as the median leaps. This node cannot add the gap to the other clocks itself, since
+   * then one wrong clock could move log time.
+   */
+  awaitsPeers(voters: readonly NodeId[]): boolean {
+    const { waking } = this;
+    if (waking === null) return false;
+    const leads = this.leadsOf(voters);
+    return this.ownLead - leads[(leads.length - 1) >> 1] > waking.suspendedMs / 2;
+  }
+
+  private countSuspension(nowMs: number): void {
     const suspendedMs = this.clock.suspendedMs?.() ?? 0;
     if (suspendedMs - this.suspendedMs < SUSPENSION_MS_MIN) return;
-    this.ownLead += suspendedMs - this.suspendedMs;
+    this.waking = { suspendedMs: suspendedMs - this.suspendedMs, atMs: nowMs };
+    this.ownLead += this.waking.suspendedMs;
     this.suspendedMs = suspendedMs;
   }
 
@@ -180,7 +213,8 @@ export class LogClock {
   /** The log time of a batch that is stamped now. */
   now(voters: readonly NodeId[]): LogTime {
     const nowMs = this.clock.monotonicMs();
-    if (this.lead === null || nowMs - this.comparedAt >= COMPARE_EVERY_MS) this.compare(nowMs, voters);
+    if (this.clocks.noticeWaking(nowMs) || this.lead === null || nowMs - this.comparedAt >= COMPARE_EVERY_MS)
+      this.compare(nowMs, voters);
     return asLogTime(Math.max(this.floor, Math.floor(nowMs + this.lead!)));
   }
 

@@ -67,3 +67,19 @@ test(
     expect(String((await client.get('default', 'login'))?.value)).toBe('ann');
   }),
 );
+
+test(
+  'a time to live that is set just after all machines have woken from a month of sleep lasts',
+  onSeededNodes(async (cluster) => {
+    const [node] = await cluster.start();
+    const client = await TidelineClient.connect({ addresses: [node.nativeAddress] });
+    await client.set('default', 'before', '', { ttlMs: HOUR_MS });
+    cluster.simulation.skip(30 * 24 * HOUR_MS);
+    await client.set('default', 'after', '', { ttlMs: HOUR_MS });
+    await pause(1500);
+    expect([await client.get('default', 'before'), await client.get('default', 'after')]).toEqual([
+      null,
+      expect.anything(),
+    ]);
+  }),
+);
