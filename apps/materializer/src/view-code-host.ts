@@ -4,7 +4,6 @@ import type { Platform } from '#platform';
 import { CodeHost, DONE, tryStream, type HostedCode, type Progress, type Supervisor } from '#view-files';
 import {
   StreamDefinition,
-  followedTopicOf,
   isLasting,
   joinedDeclarations,
   type AssignedVersions,
@@ -26,6 +25,7 @@ import {
   skipsFault,
   skipsOf,
 } from './release-progress.js';
+import { ReleaseTables } from './release-tables.js';
 import type { TopicCreation } from './topic-creation.js';
 import type { ViewHost } from './view-host.js';
 
@@ -33,7 +33,6 @@ import type { ViewHost } from './view-host.js';
 const FAULT_MS_MIN = 1_000;
 /** After the switch, a fault makes the command advise a rollback. A partition that has found no source looks again after two seconds. */
 const SERVED_FAULT_MS_MIN = 5_000;
-const DRAIN_MS = 1_000;
 
 export interface ViewCodeHostParts {
   readonly platform: Platform;
@@ -47,6 +46,7 @@ export interface ViewCodeHostParts {
 }
 
 interface PreparedCode extends PlannedCode {
+  readonly tables: ReleaseTables;
   /** Set when its build was given up for lack of memory. */
   memoryFault: string | null;
   /** The faults of its changed streams, once they have been tried. */
@@ -70,6 +70,8 @@ export class ViewCodeHost extends CodeHost {
   private next: PreparedCode | null = null;
   /** The ids of the versions and plans that the last change has brought. */
   private changed = new Set<string>();
+  /** The followed tables of the last change; null before the first. */
+  private servedTables: ReleaseTables | null = null;
   private faultSinceMs: number | null = null;
   private hasBegun = false;
 
@@ -123,7 +125,8 @@ export class ViewCodeHost extends CodeHost {
       running,
     });
     const hash = others.definitions.length + others.topics.length === 0 ? code.codeHash : null;
-    this.next = { views, topics, versions: code.versions, hash, memoryFault: null, streamFaults: 'untried' };
+    const tables = new ReleaseTables(host.streams.upstream, this.declared.byName, { topics, views });
+    this.next = { views, topics, versions: code.versions, hash, tables, memoryFault: null, streamFaults: 'untried' };
     this.faultSinceMs = null;
     this.declared.staged.next(topics);
     creation?.hurry();
@@ -159,7 +162,7 @@ export class ViewCodeHost extends CodeHost {
 
   override async topicsProgress(): Promise<Progress> {
     const { log, creation, host } = this.parts;
-    const { topics } = this.next!;
+    const { topics, tables } = this.next!;
     const missing = [...topics.keys()].filter((name) => !log.topics.some((topic) => topic.name === name));
     const obstacles = missing.filter((name) => creation?.obstacleOf(name) !== undefined);
     const faults = [
@@ -168,14 +171,9 @@ export class ViewCodeHost extends CodeHost {
     ];
     if (faults.length > 0 || missing.length > 0)
       return { faults, waits: missing.map((name) => `topic ${name} is being created`) };
-    const followed = [...topics].filter(
-      ([name, declared]) => followedTopicOf(declared) !== null && declared !== this.declared.byName.get(name),
-    );
+    const ofTables = await tables.beforeBuild();
+    if (ofTables.faults.length + ofTables.waits.length > 0) return ofTables;
     try {
-      await host.streams.upstream.drain(
-        followed.map(([name]) => name),
-        DRAIN_MS,
-      );
       // States are carried over from a snapshot. A fresh one saves a replay, and another Kafka may have trimmed the events after an older one.
       for (const { migration } of projectionsOf(this.next?.views ?? this.serving.views))
         if (migration !== null) await host.upkeep.storeOpen(host.hosted.get(migration.from.id));
@@ -213,7 +211,8 @@ export class ViewCodeHost extends CodeHost {
     const next = this.next!;
     if (next.memoryFault !== null) return { faults: [next.memoryFault], waits: [] };
     const before = skipsOf(projected.views, derived.byName.values());
-    const skipping = [...skipsOf(projected.staged, derived.staged.values())].map(([name, skips]) => {
+    const staged = [...derived.staged.values()].filter(({ plans }) => !next.tables.holdsUp(plans[0]));
+    const skipping = [...skipsOf(projected.staged, staged)].map(([name, skips]) => {
       const count = before.get(name)?.count ?? 0;
       if (skips.count <= count || allowsSkips) return DONE;
       // A host that has just joined may still build the serving version, which has then not met all events that it skips.
@@ -227,7 +226,7 @@ export class ViewCodeHost extends CodeHost {
     const obstacles = obstaclesOfStreams(next.views, topics).filter((each) => !present.includes(each));
     return this.lasting([
       ...projected.staged.map(progressOfProjection),
-      ...Array.from(derived.staged.values(), (versions) => progressOfDerived(versions, this.nowMs)),
+      ...staged.map((versions) => progressOfDerived(versions, this.nowMs)),
       ...this.stagedIndexes(),
       ...skipping,
       { faults: obstacles, waits: [] },
@@ -263,11 +262,12 @@ export class ViewCodeHost extends CodeHost {
 
   override serve(): void {
     const { host } = this.parts;
-    const { views, topics, versions, hash } = this.next!;
+    const { views, topics, versions, hash, tables } = this.next!;
     const before = this.serving.views;
     const known = new Set(before.boundaries.map(({ id }) => id));
     this.changed = new Set(views.boundaries.map(({ id }) => id).filter((id) => !known.has(id)));
     this.serving = { views, topics, versions, hash };
+    this.servedTables = tables;
     host.hosted.assigned = versions;
     this.next = this.faultSinceMs = host.memory.giveWay = null;
     super.serve();
@@ -282,7 +282,7 @@ export class ViewCodeHost extends CodeHost {
     return joinedProgress([
       ...projected.views.filter(({ definitions }) => isWanted(definitions[0].id)).map(progressOfProjection),
       ...[...derived.byName.values()]
-        .filter(({ plans }) => isWanted(plans[0].id))
+        .filter(({ plans }) => isWanted(plans[0].id) && this.servedTables?.holdsUp(plans[0]) !== true)
         .map((versions) => progressOfDerived(versions, this.nowMs)),
     ]);
   }
@@ -290,6 +290,7 @@ export class ViewCodeHost extends CodeHost {
   override servingProgress(): Progress {
     const { hosted } = this.parts.host;
     return this.lasting([
+      this.servedTables?.afterSwitch() ?? DONE,
       this.progressOfServing((id) => this.changed.has(id)),
       ...hosted.indexing.map(({ source, content }) => progressOfIndexes(viewNameOf(source.view), [content.fields!])),
     ]);

@@ -46,6 +46,54 @@ beforeEach(() => void (team = new DeployingTeam()));
       [{ key: 'ours' }],
     ]);
   });
+
+  /** The view sums one field of the table `lines`, and publishes that sum. */
+  const lines = (field: string, schema: string, options = '', postgres = ''): string => `
+    export const lines = topic('lines', { value: z.object({ ${field}: ${schema} }), postgres: { table: 'lines', ${postgres} }, ${options} });
+    export const sums = topic('sums', { value: z.any() });
+    export const total = table(lines).aggregate({ n: sum((row) => Number(row.${field})) }).view({ name: 'total', version: 1, publishTo: 'sums' });`;
+  const startWithLines = async (text: string): Promise<void> => {
+    await db.sql(
+      'create table lines (id int primary key, cents int, tip int); insert into lines values (1, 10, 1), (2, 20, 2)',
+    );
+    await team.start({ postgres: db.url, 'postgres-slot': db.slot });
+    expect(await team.deploy(text)).toMatch(served());
+  };
+  const untilReadsFail = (reason: RegExp): Promise<void> =>
+    untilTrue(`reads to fail with ${reason}`, async () => reason.test(JSON.stringify(await team.get('total', 'all'))));
+
+  test('a release mends a topic that has stopped because its column was renamed or dropped, and publishes no partial sum', async () => {
+    await startWithLines(lines('cents', 'z.int()'));
+    for (const [migration, release, n] of [
+      ['rename cents to price', lines('cents', 'z.int()', '', "columns: { cents: 'price' }"), 30],
+      ['rename price to amount', lines('amount', 'z.int()'), 30],
+      ['drop amount', lines('tip', 'z.int()', "onError: 'halt'"), 3],
+    ] as const) {
+      await db.sql(`alter table lines ${migration}`);
+      await untilReadsFail(/has no column/);
+      expect(await team.deploy(release)).toMatch(served());
+      expect(await team.get('total', 'all')).toEqual({ n });
+    }
+    await untilTrue('the last sum', async () => (await team.get('sums', 'all')).n === 3);
+    const { records } = await team.ask('topics/sums/records?from=earliest');
+    expect([...new Set(records.map(({ value }: { value: unknown }) => JSON.stringify(value)))]).toEqual([
+      '{"n":30}',
+      '{"n":3}',
+    ]);
+  });
+
+  test('a release mends a filtered topic whose rows no longer fit, and one that changes nothing in how the table is read is abandoned', async () => {
+    const filtered = (schema: string): string =>
+      lines('cents', schema, "onError: 'halt'", 'where: ({ cents }) => Number(cents) > 10');
+    await startWithLines(filtered('z.int()'));
+    await db.sql('alter table lines alter cents type text');
+    await untilReadsFail(/leaves out 2 rows/);
+    expect(await team.deploy(filtered('z.int()').replace('Number(row', '2 * Number(row'))).toMatch(
+      refused('is abandoned', 'leaves out rows'),
+    );
+    expect(await team.deploy(filtered('z.string()'))).toMatch(served());
+    expect(await team.get('total', 'all')).toEqual({ n: 20 });
+  });
 });
 
 describe("on another Kafka's trimmed topic", () => {

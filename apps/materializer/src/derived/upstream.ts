@@ -96,6 +96,11 @@ export class Upstream {
     await this.drainAll(topics, timeoutMs);
   }
 
+  /** Drains one topic. Resolves with the intake's report if the topic still lacks rows of its table, and otherwise with null. */
+  async lackOf(topic: string, timeoutMs: number): Promise<string | null> {
+    return (await this.drainAll([topic], timeoutMs)).lacks.get(topic) ?? null;
+  }
+
   private async drainAll(topics: readonly string[], timeoutMs: number): Promise<Run> {
     const { clock, scheduler } = this.parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
