@@ -30,13 +30,15 @@ const readingOf = (declared: DeclaredTopic): unknown => {
  * views that are down with it, and waits for them afterwards.
  */
 export class ReleaseTables {
-  /** The topics that the release changes, each with whether it reads the table differently. */
-  private readonly changed = new Map<string, boolean>();
-  /** The topics that the release mends, until they have their rows. */
+  /** The followed topics that the release adds or changes. */
+  private readonly changed: string[] = [];
+  /** The topics whose tables the release reads differently, until they have their rows after the switch. */
+  private readonly reread = new Set<string>();
+  /** Those of them that the release mends. */
   private readonly mended = new Map<string, Outage['kind']>();
   /** The topics for whose left-out rows a view of the release halts. */
   private readonly halting: ReadonlySet<string>;
-  private mending: Progress = { faults: [], waits: ['the tables are being read'] };
+  private lastAnswer: Progress = { faults: [], waits: ['the tables are being read'] };
   private isAsking = false;
 
   constructor(
@@ -49,15 +51,16 @@ export class ReleaseTables {
       const before = serving.get(name);
       if (followedTopicOf(declared) === null || declared === before) continue;
       const wasFollowed = before !== undefined && followedTopicOf(before) !== null;
-      this.changed.set(name, wasFollowed && !isDeepStrictEqual(readingOf(before), readingOf(declared)));
+      this.changed.push(name);
+      if (wasFollowed && !isDeepStrictEqual(readingOf(before), readingOf(declared))) this.reread.add(name);
     }
   }
 
   /** Tells whether the build may begin. */
   async beforeBuild(): Promise<Progress> {
-    return this.progressOf([...this.changed.keys()], (topic, outage) => {
+    return this.progressOf(this.changed, (topic, outage) => {
       if (outage === null) this.mended.delete(topic);
-      else if (this.changed.get(topic)) this.mended.set(topic, outage.kind);
+      else if (this.reread.has(topic)) this.mended.set(topic, outage.kind);
       // A topic with left-out rows is current, and the views that halt for them report that themselves.
       else if (outage.kind === 'stopped') return [outage.reason];
       return [];
@@ -72,17 +75,21 @@ export class ReleaseTables {
     });
   }
 
-  /** Tells whether the mended topics have got their rows, as of the intake's last answer. It asks the intake again for the next call. */
+  /**
+   * Tells whether the topics have got their rows by the new declarations, as of the intake's last answer. A new filter meets the table only
+   * now, so its faults show here. The intake is asked again for the next call.
+   */
   afterSwitch(): Progress {
-    if (this.mended.size === 0) return { faults: [], waits: [] };
+    if (this.reread.size === 0) return { faults: [], waits: [] };
     if (!this.isAsking) void this.askAfterSwitch();
-    return this.mending;
+    return this.lastAnswer;
   }
 
   private async askAfterSwitch(): Promise<void> {
     this.isAsking = true;
-    this.mending = await this.progressOf([...this.mended.keys()], (topic, outage) => {
+    this.lastAnswer = await this.progressOf([...this.reread], (topic, outage) => {
       if (outage !== null) return [outage.reason];
+      this.reread.delete(topic);
       this.mended.delete(topic);
       return [];
     });

@@ -21,7 +21,7 @@ import {
 const PROGRESS_EVERY_MS = 2_000;
 /** The next host begins when this one is ready, or has built for this long. */
 const STEADY_MS = 20_000;
-/** After a switch, a view that has not answered for this long is reported to the command, which would otherwise wait for ever. */
+/** After a switch, a view or a table snapshot that has made no progress for this long is reported to the command, which would otherwise wait for ever. */
 const SETTLE_MS_MAX = 300_000;
 /** A process learns a little late that a host is back from a restart, and must not take it for one that the release has ended. */
 const ABSENT_MS_MIN = 4_000;
@@ -46,7 +46,7 @@ export type PartState =
   | { readonly kind: 'new' }
   | { readonly kind: 'prepared'; readonly code: LoadedCode }
   | { readonly kind: 'building'; readonly code: LoadedCode; readonly sinceMs: number }
-  | { readonly kind: 'switched'; readonly sinceMs: number }
+  | { readonly kind: 'switched'; readonly sinceMs: number; readonly waits?: string }
   | { readonly kind: 'over' };
 
 export const isPassing = (error: unknown): boolean =>
@@ -208,6 +208,8 @@ export class ReleasePart {
   async settle(): Promise<void> {
     if (this.state.kind !== 'switched') return;
     const { faults, waits } = this.process.host.servingProgress();
+    // The text has the numbers of a build or a table snapshot, so it changes while those advance.
+    if (waits.join() !== this.state.waits) this.state = { kind: 'switched', sinceMs: this.nowMs, waits: waits.join() };
     const isLate = this.nowMs - this.state.sinceMs > SETTLE_MS_MAX;
     if (faults.length === 0 && waits.length > 0 && !isLate) return this.report('ready', waits.join(', '));
     const text = [...faults, ...waits].join('; ');
