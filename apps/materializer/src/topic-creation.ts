@@ -36,7 +36,7 @@ type TopicOptions = Pick<TidelineOptions, 'topics' | 'kafkaTopics' | 'kafkaFollo
 export interface TopicCreationParts {
   readonly declared: DeclaredTopics;
   readonly cluster: Pick<ClusterAdmin, 'describe' | 'refresh' | 'controller'>;
-  readonly options: TopicOptions;
+  readonly options: TopicOptions & Pick<TidelineOptions, 'deploys'>;
   readonly scheduler: Scheduler;
   readonly warn: (line: string) => void;
   /** Null on a node without a source, to which topics with `postgres` are ordinary ones. */
@@ -71,7 +71,7 @@ export const assertAgreement = (
 };
 
 /**
- * Creates the declared topics that have never existed, and reports those that differ from their declarations. It alters none: two releases
+ * Creates the declared topics that have never existed or that a release adds, and reports those that differ from their declarations. It alters none: two releases
  * would take turns, and a shorter retention deletes data.
  */
 export class TopicCreation {
@@ -136,7 +136,7 @@ export class TopicCreation {
         return obstacle === undefined ? [] : [{ code: 'topic-missing', view: '', detail }];
       }
       const differences = statedDifferences(settings, topic).map(differenceText);
-      const detail = `topic ${name} differs from its declaration: ${differences.join(', ')}. Change the declaration, or the topic with: tideline apply FILE`;
+      const detail = `topic ${name} differs from its declaration: ${differences.join(', ')}. Change the declaration, or the topic with: tideline ${this.parts.options.deploys ? 'deploy' : 'apply'} FILE`;
       return differences.length === 0 ? [] : [{ code: 'topic-differs', view: '', detail }];
     });
     return [...own, ...(this.parts.bindings?.problemsOf(serving) ?? [])];
@@ -210,13 +210,17 @@ export class TopicCreation {
     try {
       assertLevel(cluster.describe(), LEVEL_OF.declaredTopics, 'declared topics');
       const ofKafka = kafka?.names(name) ? await kafka.defaultsOf(declared) : null;
-      const { exists } = await cluster.controller.ensureTopic({
+      const topic = {
         name,
         ...(topicSettingsOf(option ?? { ...ofKafka, ...settings }) as TopicSettings),
         ...(ofKafka && { intake: KAFKA_INTAKE }),
         ...(await bindings?.settingsOf(declared)),
-      });
-      if (exists) this.obstacles.delete(name);
+      };
+      const { exists } = await cluster.controller.ensureTopic(topic);
+      // A restart must not undo a deletion. But somebody has asked for a release, so its new topics are created even under a former name.
+      const isAdded = this.parts.declared.staged.value?.has(name) === true && !this.parts.declared.byName.has(name);
+      if (!exists && isAdded) await cluster.controller.createTopic(topic);
+      if (exists || isAdded) this.obstacles.delete(name);
       else this.obstacles.set(name, DELETED);
     } catch (thrown) {
       const { retriable, message } = toTidelineError(thrown);

@@ -74,7 +74,7 @@ beforeEach(() => void (team = new DeployingTeam()));
       expect(await team.deploy(release)).toMatch(served());
       expect(await team.get('total', 'all')).toEqual({ n });
     }
-    await untilTrue('the last sum', async () => (await team.get('sums', 'all')).n === 3);
+    await untilTrue('the last sum', async () => JSON.stringify(await team.get('sums', 'all')) === '{"n":3}');
     const { records } = await team.ask('topics/sums/records?from=earliest');
     expect([...new Set(records.map(({ value }: { value: unknown }) => JSON.stringify(value)))]).toEqual([
       '{"n":30}',
@@ -93,6 +93,26 @@ beforeEach(() => void (team = new DeployingTeam()));
     );
     expect(await team.deploy(filtered('z.string()'))).toMatch(served());
     expect(await team.get('total', 'all')).toEqual({ n: 20 });
+  });
+
+  test('the command fails if a new filter throws at rows that the topic lacks, and a rollback mends that', async () => {
+    const filtered = (more: string): string =>
+      lines('cents', 'z.int()', "onError: 'halt'", `where: ({ cents }) => cents > 10 ${more}`);
+    await startWithLines(filtered(''));
+    expect(await team.deploy(filtered('|| cents.no.such'))).toMatch(
+      refused('serves, but fails', 'postgres.where has thrown'),
+    );
+    expect(await team.run('deploy', '--rollback')).toMatch(served());
+    expect(await team.get('total', 'all')).toEqual({ n: 20 });
+  });
+
+  test('a release brings back a followed topic that was deleted after a rollback', async () => {
+    await startWithLines("export const notes = topic('notes', { value: z.any() });");
+    expect(await team.deploy(lines('cents', 'z.int()'))).toMatch(served());
+    expect(await team.run('deploy', '--rollback')).toMatch(served());
+    expect(await team.run('topic', 'delete', 'lines', '--yes')).toMatch(/exit 0$/);
+    expect(await team.deploy(lines('cents', 'z.int()'), '--yes')).toMatch(served());
+    expect(await team.get('total', 'all')).toEqual({ n: 30 });
   });
 });
 
