@@ -111,7 +111,7 @@ export const ErasedKey = object(
   {
     hadEntry: described(
       boolean,
-      "False if the key had no entry, as after a typing error or an earlier erasure; absent if the topic's view could not tell",
+      "False if the key had no entry, as after a typing error or an earlier erasure; absent if the topic's view could not tell, or if the topic follows a source and had no entry",
     ),
   },
 );

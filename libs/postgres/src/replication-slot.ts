@@ -60,10 +60,13 @@ export class ReplicationSlot {
     // A backend that is just ending has no name any more.
     const user = own?.['application_name'] ?? application;
     if (user !== application)
-      throw foreign(
-        name,
-        `is in use by ${user.startsWith(APPLICATION_PREFIX) ? 'another cluster' : `process ${own!['active_pid']}`}`,
-      );
+      throw user.startsWith(APPLICATION_PREFIX)
+        ? foreign(
+            name,
+            'is in use by another cluster',
+            '. But if the other cluster was restored from a backup of this one, stop that cluster, or start it without --postgres',
+          )
+        : foreign(name, `is in use by process ${own!['active_pid']}`);
     if (own !== undefined && !isKnown)
       throw foreign(
         name,

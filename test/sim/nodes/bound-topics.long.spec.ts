@@ -193,7 +193,7 @@ test(
         .records,
     ).toEqual([]);
     database.commit((tx) => tx.delete('orders', 'o0'));
-    expect(await run('erase o0 orders --yes')).not.toContain('failed');
+    expect(await run('erase o0 orders --yes')).not.toMatch(/failed|had no entry/);
     expect((await call<{ versions: unknown[] }>(first, '/v1/views/orders/entries/o0/history')).versions).toHaveLength(
       1,
     );

@@ -60,7 +60,7 @@ export class Erasure {
     const { topic, key } = this.entry;
     const check = (): void => this.user.allowAll('admin', topic);
     check();
-    await topics.topic(topic);
+    const { intake } = await topics.topic(topic);
     // A topic without a view, or a view that has halted, must not keep the erasure from being written.
     const read = await reads.get(SYSTEM_USER, topic, key, LINEARIZABLE, ENTRY_WAIT_MS).catch(() => null);
     const deletion = { ...targetOfKey(topic, key), user: this.user, cause: {}, erases: true, check };
@@ -70,7 +70,9 @@ export class Erasure {
       // This also erases what is left of a key that has no entry, and its place is the one that the caller gets.
       const place = await intakes.erase(this.user, topic, key);
       const answer = this.report.answer({ topic, ...place }, (await topics.describe(SYSTEM_USER)).topics);
-      return { ...answer, ...(read && { hadEntry: read.entry !== null }) };
+      // A followed row is deleted in its source first, so its absence is no sign of a typing error.
+      const isTelling = read !== null && (read.entry !== null || intake === undefined);
+      return { ...answer, ...(isTelling && { hadEntry: read.entry !== null }) };
     } catch (thrown) {
       if (this.report.isEmpty) throw thrown;
       const { code, message } = toTidelineError(thrown);
