@@ -107,7 +107,9 @@ export const runLife = async (options: LifeOptions, sleeper: Sleeper, say: (text
   const folder = mkdtempSync(join(tmpdir(), 'tideline-life-'));
   say(`seed ${options.seed}, ${options.minutes} minutes from ${new Date().toISOString()}, data in ${folder}`);
   if (options.quick) launchShortLivedServers();
-  const postgres = hasPostgres('the part `rentals` of the life') ? await startPostgres() : null;
+  const postgres = hasPostgres('the part `rentals` of the life')
+    ? await startPostgres({ settings: { max_slot_wal_keep_size: '1GB' } })
+    : null;
   const site = realSite({
     folder,
     basePort: await freeBasePort(MACHINES),

@@ -109,7 +109,6 @@ export const seedsOfAllChores = (): number[] =>
 /** A run has few parts, because many short runs meet more starts, stops and changes than few long ones. */
 const partsOf = (chores: readonly string[], simulation: Simulation): Part[] => {
   const parts = new Set(chores.map((name) => simulation.pick(SEEDED_CHORES[name].needs ?? PARTS)));
-  if (process.env['RENTALS']) parts.add(rentals);
   if (parts.has(billing)) parts.add(orders);
   return [...parts];
 };
