@@ -44,8 +44,10 @@ const failFor = (findings: readonly { readonly topic: string }[], advice: string
 
 const isUnindexable = ({ action }: DataFinding): boolean => action === 'cannot be updated';
 const isBreach = ({ action }: DataFinding): boolean => action === 'break a constraint';
+/** These findings are only warnings. */
+const HARMLESS: readonly DataFinding['action'][] = ['are skipped', 'are of an earlier declaration', 'not read'];
 const isHarmful = (finding: DataFinding): boolean =>
-  finding.action !== 'are skipped' && finding.action !== 'not read' && !isBreach(finding) && !isUnindexable(finding);
+  !HARMLESS.includes(finding.action) && !isBreach(finding) && !isUnindexable(finding);
 
 const linesOfTrial = ({ findings, entries, records }: DataTrial): string[] =>
   findings.length === 0 && entries + records > 0

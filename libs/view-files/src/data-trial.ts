@@ -27,6 +27,7 @@ export interface DataFinding {
     | 'break a constraint'
     | 'fail in postgres.where'
     | 'are skipped'
+    | 'are of an earlier declaration'
     | 'not read';
   /** The values that this is about, among `of` that were read. It is 0 for `not read`. */
   readonly count: number;
@@ -55,8 +56,15 @@ const KEY_CHARS_MAX = 128;
 /** The most entries that cannot be updated and are named. Each has to be corrected by hand. */
 const KEYS_SHOWN = 10;
 
+const noteOf = ({ message }: Error): string => message.replace(/^topic [^,:]*[,:] /, '');
+
+/** A table snapshot replaces the entries of a followed topic, but its earlier records stay in the log. That stops no release, since most teams read only the entries. */
+const earlierRecordOf = (error: Error): Problem => ({
+  action: 'are of an earlier declaration',
+  note: `${noteOf(error)}. The entries get the new form, but a consumer or a view of events that reads these records fails. If you have such a reader, give the field a default`,
+});
+
 const problemOf = (declared: DeclaredTopic, value: StoredValue): Problem | null => {
-  const noteOf = ({ message }: Error): string => message.replace(/^topic [^,:]*[,:] /, '');
   if (value.outcome === 'unfit') return { action: 'do not fit', note: noteOf(value.error) };
   if (value.outcome === 'undeclared') {
     const type = JSON.stringify(value.type?.slice(0, TYPE_CHARS_MAX) ?? null);
@@ -115,12 +123,18 @@ export const tryOnStoredData = async (
       const found = new Map<Problem['action'], { count: number; note: string }>();
       let of = 0;
       const unread = await walkStoredValues(cluster, declared, stored, (value) => {
-        if (value.outcome === 'unfit' && isOfEarlierFields(value.bytes, { isEntry: stored === 'entries' })) return;
+        const isEarlier =
+          value.outcome === 'unfit' && isOfEarlierFields(value.bytes, { isEntry: stored === 'entries' });
+        if (isEarlier && stored === 'entries') return;
         const filtered = filterResultOf(declared, value);
         if (filtered === false) return;
         of++;
-        const problem = filtered === true ? problemOf(declared, value) : filtered;
-        if (filtered === true) visit?.(declared, value);
+        const problem = isEarlier
+          ? earlierRecordOf(value.error)
+          : filtered === true
+            ? problemOf(declared, value)
+            : filtered;
+        if (filtered === true && !isEarlier) visit?.(declared, value);
         if (problem === null) return;
         const place =
           value.record === null ? '' : `partition ${value.record.partition}, offset ${value.record.offset}, `;

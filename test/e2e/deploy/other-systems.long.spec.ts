@@ -24,6 +24,7 @@ beforeEach(() => void (team = new DeployingTeam()));
     expect(await team.ask('views/revenue/entries/all?consistency=stale')).toEqual({ n: 5000 });
     const script = await team.deploy(shop('tip'), '--dry-run', '--postgres', db.url, '--postgres-slot', db.slot);
     expect(script).toMatch(/^(-- .*\n)+-- the dry run has found no fault\nexit 0$/);
+    expect(script).toMatch(/^-- topic orders: 500 of 500 records are of an earlier declaration, .*field tip/m);
     expect(await team.deploy(shop('tip'))).toMatch(served());
     expect(await team.ask('views/revenue/entries/all?consistency=stale')).toEqual({ n: 500 });
 
