@@ -179,10 +179,11 @@ export class Client {
     const { queue, linearizability, ledger, trace } = this.world;
     const key = `r${randomBelow(this.rng, REGISTERS)}.${Math.floor(queue.now / KEY_EPOCH_MS)}`;
     const invokedAt = queue.now;
+    let idempotencyKey: string | null = null;
     const record = (input: OperationInput, output: OperationOutput): void => {
       this.abandon = null;
       const returnedAt = output.kind === 'unknown' ? Number.POSITIVE_INFINITY : queue.now;
-      linearizability.add({ key, client: this.number, input, output, invokedAt, returnedAt });
+      linearizability.add({ key, client: this.number, input, output, invokedAt, returnedAt }, idempotencyKey);
       trace.note(`client ${this.number}: ${input.kind} ${key} ${brief(input)} → ${output.kind} ${brief(output)}`);
       this.done();
     };
@@ -205,7 +206,7 @@ export class Client {
       );
       return;
     }
-    const idempotencyKey = randomChance(this.rng, 0.5) ? `${this.number}/${this.written}` : null;
+    if (randomChance(this.rng, 0.5)) idempotencyKey = `${this.number}/${this.written}`;
     const attempts = idempotencyKey === null ? 1 : ATTEMPTS_MAX;
     const acks = randomChance(this.rng, 0.5) ? 'quorum' : 'applied';
     const options = { acks, idempotencyKey } as const;
@@ -249,7 +250,7 @@ export class Client {
         }
         const fate = this.fateOf(answer, mayHaveApplied);
         const offset = 'value' in answer ? answer.value.offset : null;
-        ledger.wrote({ topic: THINGS, value, fate, offset, once: true });
+        ledger.wrote({ topic: THINGS, value, fate, offset, once: true, idempotencyKey });
         if (fate === 'rejected') rejected();
         else record(input, { kind: fate === 'acknowledged' ? 'done' : 'unknown' });
         if (offset !== null && randomChance(this.rng, 0.2)) this.readOwn(bytes, offset);
@@ -309,7 +310,8 @@ export class Client {
           removedEntries.wrote(key, value, queue.now);
         }
         const offset = 'value' in answer ? answer.value.offset : null;
-        ledger.wrote({ topic: THINGS, value, fate: this.fateOf(answer, mayHaveApplied), offset, once: true });
+        const fate = this.fateOf(answer, mayHaveApplied);
+        ledger.wrote({ topic: THINGS, value, fate, offset, once: true, idempotencyKey: key });
         this.done();
       },
     );
@@ -468,7 +470,7 @@ export class Client {
         for (const [i, value] of values.entries()) {
           const offset =
             'value' in answer && fate === 'acknowledged' ? answer.value.partitions[0].firstOffset + i : null;
-          this.world.ledger.wrote({ topic: EVENTS, value, fate, offset, once: true });
+          this.world.ledger.wrote({ topic: EVENTS, value, fate, offset, once: true, idempotencyKey });
         }
         this.done();
       },

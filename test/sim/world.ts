@@ -28,6 +28,7 @@ import { EqualHashesChecker } from './checkers/equal-hashes.js';
 import { ExactlyOnceChecker } from './checkers/exactly-once.js';
 import { ProducerOrderChecker } from './checkers/producer-order.js';
 import { ExpiryChecker } from './checkers/expiry.js';
+import { ForgottenKeys } from './checkers/forgotten-keys.js';
 import { ForwardedExpiriesChecker } from './checkers/forwarded-expiries.js';
 import { FoundingLevelChecker } from './checkers/founding-level.js';
 import { FreshReadsChecker, LAG_MS_MAX } from './checkers/fresh-reads.js';
@@ -114,8 +115,9 @@ export class World {
   readonly ledger = new WriteLedger((group) => this.topicOf(group));
 
   readonly readIndex = new ReadIndexChecker();
-  readonly linearizability = new LinearizabilityChecker();
-  readonly exactlyOnce = new ExactlyOnceChecker(this.ledger);
+  readonly forgottenKeys: ForgottenKeys;
+  readonly linearizability: LinearizabilityChecker;
+  readonly exactlyOnce: ExactlyOnceChecker;
   readonly trueOutcomes = new TrueOutcomesChecker(this.ledger);
   /** Null until the first sample of a run with derived views. */
   derivedViews: DerivedViewsChecker | null = null;
@@ -153,7 +155,10 @@ export class World {
     readonly rng: SeededRng,
   ) {
     this.network = new Network(this.queue, rng.fork(), swarm);
-    this.expiry = new ExpiryChecker(swarm.everyMs.diskFull > 0);
+    this.forgottenKeys = new ForgottenKeys(swarm);
+    this.linearizability = new LinearizabilityChecker(this.forgottenKeys);
+    this.exactlyOnce = new ExactlyOnceChecker(this.ledger, this.forgottenKeys);
+    this.expiry = new ExpiryChecker(swarm.everyMs.diskFull > 0, this.forgottenKeys);
     this.connections = new Connections(this.queue, this.network, (...posted) => this.observePeerFrame(...posted));
     this.firstVoters = Array.from({ length: swarm.voters }, (_, i) => asNodeId(i + 1));
     const copies = swarm.copies === 'all' ? (swarm.voters >= 5 ? 5 : 3) : swarm.copies;
@@ -217,6 +222,7 @@ export class World {
       this.publishedRows,
       ...(this.streams === null ? [] : [this.streams.lookups]),
       ...(this.chain === null ? [] : [this.chain.history]),
+      this.forgottenKeys,
       this.exactlyOnce,
       new ProducerOrderChecker(),
       { committed: (record, entry) => this.ledger.committed(record, entry) },

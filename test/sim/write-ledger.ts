@@ -14,6 +14,7 @@ export interface Write {
   readonly offset: number | null;
   /** Whether the write was sent in a way that lets it take effect at most once. */
   readonly once: boolean;
+  readonly idempotencyKey?: string | null;
 }
 
 /** Writes of all clients with their outcomes, and their places in the committed logs. Every written value is unique. */

@@ -3,12 +3,19 @@ import type { Checker, GroupRecord } from '../observer.js';
 import type { ShadowEntry } from '../shadow-log.js';
 import { must } from '../violation.js';
 import type { WriteLedger } from '../write-ledger.js';
+import type { ForgottenKeys } from './forgotten-keys.js';
 
-/** 21: a sequence number or idempotency key takes effect once and a retry gets the same answer, also across snapshots and failovers. */
+/**
+ * 21: a sequence number or idempotency key takes effect once and a retry gets the same answer, also across snapshots and failovers.
+ * `forgottenKeys` knows the one exception, and must be told of each committed batch before this checker.
+ */
 export class ExactlyOnceChecker implements Checker {
   private readonly sequences = new Set<string>();
 
-  constructor(private readonly ledger: WriteLedger) {}
+  constructor(
+    private readonly ledger: WriteLedger,
+    private readonly forgottenKeys: ForgottenKeys,
+  ) {}
 
   committed = (record: GroupRecord, entry: ShadowEntry): void => {
     const bytes = Buffer.from(entry.bytes!);
@@ -18,7 +25,7 @@ export class ExactlyOnceChecker implements Checker {
     if (low === 0 && high === 0) return;
     const key = `${record.id}/${high}/${low}/${batchSequence(bytes)}`;
     must(
-      !this.sequences.has(key),
+      !this.sequences.has(key) || this.forgottenKeys.isRepeat(entry),
       21,
       () => `session ${low}/${high} has two batches with sequence ${batchSequence(bytes)} in group ${record.id}`,
     );
@@ -34,7 +41,8 @@ export class ExactlyOnceChecker implements Checker {
     for (const write of this.ledger.writes) {
       const places = this.ledger.placesOf(write);
       const shown = write.value.slice(0, 60);
-      if (write.once) must(places.length <= 1, 21, () => `${shown} stands at ${places.join(', ')}`);
+      const placesMax = 1 + this.forgottenKeys.repeatsOf(write.idempotencyKey ?? null);
+      if (write.once) must(places.length <= placesMax, 21, () => `${shown} stands at ${places.join(', ')}`);
       if (write.fate !== 'acknowledged' || write.offset === null || places.length === 0) continue;
       must(
         places.includes(write.offset),

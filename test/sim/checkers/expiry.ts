@@ -1,6 +1,7 @@
 import type { NodeBarrier } from '#command-log';
 import type { GroupId } from '#kernel';
 import { must } from '../violation.js';
+import type { ForgottenKeys } from './forgotten-keys.js';
 
 /** The latest time that a leader gave out for a group. */
 interface GivenTime {
@@ -30,17 +31,33 @@ export class ExpiryChecker {
   private readonly goneSince = new Map<string, number>();
   /** The time since which each key is known to have been written. */
   private readonly seen = new Map<string, number>();
+  /** How often each key had been written again when it was last looked at. */
+  private readonly repeats = new Map<string, number>();
   private readonly times = new Map<GroupId, GivenTime>();
 
   /** `mayStandStill` is set for runs with full disks, where nothing can be logged. */
-  constructor(private readonly mayStandStill: boolean) {}
+  constructor(
+    private readonly mayStandStill: boolean,
+    private readonly forgottenKeys: ForgottenKeys,
+  ) {}
 
   /** Notes an acknowledged write: from now on the key is present or has expired. */
   written(key: string, at: number): void {
+    this.followRepeats(key);
     if (!this.seen.has(key)) this.seen.set(key, at);
   }
 
+  /** A write that a log has rightly stored again makes a new entry, with its own lifetime. The entry's key is the write's idempotency key. */
+  private followRepeats(key: string): void {
+    const repeats = this.forgottenKeys.repeatsOf(key);
+    if (repeats === (this.repeats.get(key) ?? 0)) return;
+    this.repeats.set(key, repeats);
+    this.seen.delete(key);
+    this.goneSince.delete(key);
+  }
+
   read(key: string, found: boolean, invokedAt: number, returnedAt: number): void {
+    this.followRepeats(key);
     const gone = this.goneSince.get(key);
     if (found) {
       must(

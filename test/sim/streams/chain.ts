@@ -196,7 +196,9 @@ export class Chain {
     const { world } = this;
     if (world.leader(META_GROUP) === null) return 'the metadata have no leader';
     const [taps, pays] = [timedRecordsOf<Tap>(world, BY_USER), timedRecordsOf<Tap>(world, PAID)];
-    const chainOldEvents = this.history.check([...taps, ...pays]);
+    // An old event that was rightly stored again comes after later ones, so it cannot count at its own timestamp.
+    const firstCopies = [...taps, ...pays].filter(({ batch }) => !world.forgottenKeys.isRepeat(batch));
+    const chainOldEvents = this.history.check(firstCopies);
     // Live events may share a millisecond. Their order is then not defined, so that of their arrival is taken.
     const arrival = new Map(recordsOf<Tap>(world, TAPS_BY_USER).map(({ value, offset }) => [value.id, offset]));
     const rankOf = ({ id }: Tap): number => arrival.get(id) ?? 0;
