@@ -1,4 +1,4 @@
-import { expect, jest, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import { SeededRng, asLogTime, asOffset, randomBelow } from '#kernel';
 import { MapView } from '#maps';
 import { Dataflow } from './dataflow.js';
@@ -19,7 +19,7 @@ interface Row {
 const shop = () => {
   const maps = new Map<string, MapView>();
   const mapOf = (name: string): MapView => maps.get(name) ?? maps.set(name, new MapView()).get(name)!;
-  const memory = { bytes: 0 };
+  const memory = { bytes: 0, bytesMax: Infinity };
   let [offset, now] = [0, 1];
   const put = (name: string, key: string, row: unknown, ttlMs: number | null = null): void => {
     const made =
@@ -80,6 +80,61 @@ test('views that are built at different speeds and times are exact, while rows o
   const all = { rows: model.size, total: [...model.values()].reduce((x, y) => x + y) };
   for (const { rows } of views) expect(rows()).toEqual({ all });
   expect(memory.bytes).toBe(0);
+});
+
+describe('a build whose sources change faster than it applies changes', () => {
+  const ROWS = 24_000;
+
+  /** Builds a join while three rows of the busy table are written for each one that the view takes. Returns how many rows it takes for each that it scans. */
+  const build = (busy: 'a' | 'b', waitingBytesMax = Infinity) => {
+    const { put, open, memory } = shop();
+    const rng = new SeededRng(1);
+    const values = Array.from({ length: ROWS }, () => 0);
+    for (const name of ['a', 'b']) for (let n = 0; n < ROWS; n++) put(name, `k${n}`, { n: 0, to: `k${n}` });
+    const { dataflow, rows } = open(
+      totalOf(
+        a.join(
+          b,
+          ({ to }) => to,
+          (left, right) => ({ n: left.n + right.n }),
+        ),
+      ),
+    );
+    const [left, right] = dataflow.inputs as InPlacePartition[];
+    const takes = dataflow.sources.map((source) => jest.spyOn(source, 'take'));
+    const taken = (): number => takes.reduce((all, { mock }) => all + mock.calls.length, 0);
+    let offset = 0;
+    const turn = (input: InPlacePartition): void => {
+      input.cut({ view: '', offset: asOffset(++offset), commitOffset: asOffset(offset), logTime: asLogTime(1) });
+      if (input.hasWork) Array.from(dataflow.apply(input.applyNext()));
+    };
+    memory.bytesMax = waitingBytesMax;
+    while (!right.isLoaded) turn(right);
+    for (const take of takes) take.mockClear();
+    for (let written = 0; !left.isLoaded;) {
+      for (const input of [right, left]) turn(input);
+      for (; written < 3 * taken(); written++) {
+        const n = randomBelow(rng, ROWS);
+        put(busy, `k${n}`, { n: ++values[n], to: `k${n}` });
+      }
+    }
+    const passes = taken() / ROWS;
+    for (const take of takes) take.mockRestore();
+    turn(right);
+    expect(rows()).toEqual({ all: { rows: ROWS, total: values.reduce((x, y) => x + y) } });
+    return passes;
+  };
+
+  test.each([
+    ['the table that it scans', 'a'],
+    ['a table that it has scanned', 'b'],
+  ] as const)('takes a bounded number of changes of %s', (_which, busy) => {
+    expect(build(busy)).toBeLessThan(4);
+  });
+
+  test('holds no changes back while their memory is scarce', () => {
+    expect(build('b', 1)).toBeGreaterThan(4);
+  });
 });
 
 test('views of one source parse each row once at a start, and none sees what another has done to it', () => {

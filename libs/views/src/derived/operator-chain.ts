@@ -20,6 +20,7 @@ import { FlatMapRows, MapRows, returned, type Operator, type Sink, type Work } f
 import { selectionOf } from './partials.js';
 import type { DerivedPlan, PlannedSource } from './plan.js';
 import type { SharedRows } from './shared-rows.js';
+import { ScanPace } from './scan-pace.js';
 import { SourceRows, type SourceLayout } from './source-rows.js';
 import {
   eventsOf,
@@ -120,7 +121,8 @@ export class OperatorChain {
     });
     const rows = this.build(view.input, scope);
     this.result = this.below(rows, new DerivedMap(result, layout, this.failuresOf('view', scope)));
-    for (const source of this.sources) source.open(layout.owned);
+    const pace = new ScanPace();
+    for (const source of this.sources) source.open(layout.owned, pace);
     for (const operator of this.operators) operator.connect();
     for (const operator of this.operators.toReversed())
       for (const input of operator.inputs)

@@ -9,6 +9,7 @@ import { Operator, type Work } from './operator.js';
 import { LATE_KEY } from './partials.js';
 import type { PlannedSource } from './plan.js';
 import { parseRow, textBytes } from './rows.js';
+import type { ScanPace } from './scan-pace.js';
 import { FedPartition, type FeedSource, type SourcePartition } from './source-partition.js';
 
 const CANDIDATE_BYTES = 300;
@@ -81,13 +82,13 @@ export class SourceRows extends Operator implements FeedSource {
   }
 
   /** Makes the needed partitions. They are read in place only if all of them can be. */
-  open(owned: readonly number[]): void {
+  open(owned: readonly number[], pace: ScanPace): void {
     const { needed, layout } = this;
     const isHere =
       layout.inPlace === 'all' || (layout.inPlace === 'owned' && [...needed].every((each) => owned.includes(each)));
     this.givesFormer = this.canGet = isHere && !layout.isScattered && this.planned.partials === null;
     for (const number of needed) {
-      if (this.canGet) this.inPlace[number] = new InPlacePartition(this, number);
+      if (this.canGet) this.inPlace[number] = new InPlacePartition(this, number, pace);
       this.partitions.push(this.inPlace[number] ?? new FedPartition(this, number));
     }
   }
