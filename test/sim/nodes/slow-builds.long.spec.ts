@@ -6,6 +6,7 @@ import { Cell, running } from '#views';
 import { firstValueFrom } from 'rxjs';
 import { cleanups } from '../../../libs/kernel/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
+import { POSTGRES } from './intake/shop.js';
 import { ask, call } from './rest-calls.js';
 import { onSeededNodes, type SeededCluster } from './seeded-cluster.js';
 import type { SeededNode } from './seeded-node.js';
@@ -166,5 +167,55 @@ test(
     slow.add(node);
     await cluster.start({ nodes: 1, views: viewsOf({ view }) });
     expect(await call(node, `${TOTAL}?consistency=stale`)).toEqual({ cents: ROWS });
+  }),
+);
+
+test(
+  'a join that resumes after a kill combines its rows once for all the transactions that its file lacks',
+  onSeededNodes(async (cluster) => {
+    const ORDERS = 2_000;
+    const { simulation } = cluster;
+    const { database } = simulation;
+    let combined = 0;
+    Object.assign(globalThis, { combine: () => void combined++ });
+    cleanups.push(() => void Reflect.deleteProperty(globalThis, 'combine'));
+    const starts: (string | null)[] = [];
+    simulation.hasCodeKeys = true;
+    simulation.onViewHost = (_name, host) =>
+      void host.events.subscribe((event) => event.type === 'started' && starts.push(event.whyBuilt));
+    for (const name of ['orders', 'rates']) database.createTable(name);
+    const setRate = (rate: number): void =>
+      void database.commit((each) => {
+        each.put('rates', 'euro', { rate });
+        each.put('orders', 'o0', { cents: rate });
+      });
+    database.commit((each) => Array.from({ length: ORDERS }, (_, n) => each.put('orders', `o${n}`, { cents: 1 })));
+    setRate(0);
+    const views = `
+      import { z } from 'zod';
+      import { table, topic } from 'tideline/views';
+      export const orders = topic('orders', { value: z.object({ cents: z.int() }), postgres: { table: 'orders' } });
+      export const rates = topic('rates', { value: z.object({ rate: z.int() }), postgres: { table: 'rates' } });
+      export const prices = table(orders)
+        .join(table(rates), () => 'euro', ({ cents }, { rate }) => (globalThis.combine(), cents * rate))
+        .view({ name: 'prices', version: 1 });`;
+    const PRICE = '/v1/views/prices/entries/o1';
+    const [node] = await cluster.start({ nodes: 1, args: [POSTGRES], views });
+    await untilTrue('the first price', async () => (await ask(node, PRICE)).status === 200);
+    await node.stop();
+    node.start();
+    await cluster.ready();
+    for (let rate = 1; rate <= 40; rate++) {
+      setRate(rate);
+      // The transactions lie far apart in the database's log, as they do beside other writers. So each can end a run.
+      database.advance(10_000);
+      expect(await call(node, PRICE)).toBe(rate);
+    }
+    await node.stop('SIGKILL');
+    combined = 0;
+    node.start();
+    await cluster.ready();
+    expect([await call(node, PRICE), starts.at(-1)]).toEqual([40, null]);
+    expect(combined).toBeLessThan(2 * ORDERS);
   }),
 );
