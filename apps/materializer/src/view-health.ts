@@ -27,6 +27,8 @@ const SHARED_LAG_LOOKS = 3;
 /** The catalog is asked this often, and has failed if an answer takes longer. */
 const PING_EVERY_MS = 2_000;
 const LOOK_EVERY_MS = 1_000;
+/** The check `view-lag` describes this many lags. The status has all of them. */
+const LAGS_SHOWN_MAX = 3;
 
 const healthText = ({ view, partition, restoring, problem }: PartitionHealth): string => {
   if (problem !== null) return problem;
@@ -64,6 +66,8 @@ export class ViewHealth {
   private readonly lagWatch: LagWatch;
   /** The number of looks in a row that have found a view far behind its log. */
   private farLooks = 0;
+  /** Describes the views and intakes whose default reads failed at the last look, without confidential parts. */
+  private lagTexts: readonly string[] = [];
 
   constructor(
     private readonly host: JudgedHost,
@@ -118,7 +122,9 @@ export class ViewHealth {
     this.leftOutLog.note(leftOutOf(views));
     const failing = this.lagWatch.lags.filter(({ failingMs }) => failingMs !== null);
     const lags = failing.length === 0 ? [] : lagProblems(failing, this.described, [...views.problems, ...ofStreams]);
-    this.streamLog.note([...ofStreams, ...lags.map((lag) => ({ ...lag, detail: withheld(lag.detail) }))]);
+    const told = lags.map((lag) => ({ ...lag, detail: withheld(lag.detail) }));
+    this.streamLog.note([...ofStreams, ...told]);
+    this.lagTexts = told.slice(0, LAGS_SHOWN_MAX).map(({ detail }) => detail);
   }
 
   private get described(): ProjectionDescription[] {
@@ -130,7 +136,7 @@ export class ViewHealth {
   }
 
   private checkLag(): CheckResult {
-    const { views, judge, builds } = this;
+    const { views, judge, builds, lagTexts } = this;
     const lag = views.lagRecords;
     // A derived view may wait for a source that is being built, so the progress of either counts for both.
     const progress = `${views.progress} ${builds?.progress}`;
@@ -139,7 +145,13 @@ export class ViewHealth {
       return judge.failed({ detail, isOwn: false, progress });
     }
     const detail = `${lag} records behind`;
-    if (lag <= LAG_RECORDS_MAX) return builds === null ? judge.passed(detail) : judge.failed({ ...builds, progress });
+    if (lag <= LAG_RECORDS_MAX) {
+      if (builds !== null)
+        return judge.failed({ ...builds, detail: [builds.detail, ...lagTexts].join('; '), progress });
+      judge.passed();
+      // Writers that are too fast for one node are usually too fast for all, so the check lists such a lag and the node stays ready.
+      return sharedCheck(lagTexts, detail);
+    }
     // The node may have been alone with the code for another reason, such as the lag of its intake.
     const isOwn = this.farLooks >= SHARED_LAG_LOOKS && this.ports.beats?.isAloneWith('view-lag') === true;
     return judge.failed({ detail, isOwn, progress });

@@ -109,8 +109,12 @@ test(
     cost.ms = 200;
     await write(30);
     expect([...seen]).toEqual([behind('view revenue has', 'it has yet to apply N records of its sources')]);
+    const detail = expect.stringMatching(/^view revenue has been behind for \d+ s, so default reads fail/);
+    const checks = [{ name: 'view-lag', ok: false, shared: true, detail }];
+    expect(await call(node, '/readyz')).toEqual({ status: 'ready', checks });
     cost.ms = 0;
     await expectCleared(node, 'revenue/entries/all');
+    expect(await call(node, '/readyz')).toEqual({ status: 'ready' });
   }),
 );
 
@@ -185,6 +189,7 @@ test.each([
     await pause(NAMED_WITHIN_MS);
     const problems = await problemsOf(node);
     expect(problems.map((each) => each.replace(behind(`view ${name} has`, ''), ''))).toEqual([reason]);
+    if (name === 'revenue') expect((await ask(node, '/readyz')).text).toContain('view revenue has been behind for');
     cost.ms = 0;
     await expectCleared(node, `${name}/entries`);
   })(),
