@@ -71,6 +71,11 @@ const STATS_TIMEOUT_MS = 2_000;
 const ARCHIVE_TIMEOUT_MS = 10_000;
 /** A snapshot request writes or reads a whole view. */
 const SNAPSHOT_TIMEOUT_MS = 120_000;
+/**
+ * If one host has used up a query's time, the others get this long together, in case they are current. It is less than the margin that the
+ * client leaves for the answer, so the first host's reason still reaches the caller.
+ */
+const LAST_CHANCE_MS = 40;
 /** The first pause is short, because a connection that is being opened is usually ready soon. */
 const RETRY_PAUSE_MS_MIN = 2;
 const RETRY_PAUSE_MS_MAX = 50;
@@ -360,7 +365,7 @@ export class RoutingViewQuery implements ViewQuery {
 
   private read<N extends ReadName>(name: N) {
     return (asked: Request<N> & PartitionRequest): Promise<Response<N>> => {
-      const { local } = this.options;
+      const { local, clock } = this.options;
       const request = this.shown.atLeast(asked);
       const note = (response: Response<N>): Response<N> => {
         this.shown.note(request, (response as { readonly position: Position }).position);
@@ -369,33 +374,55 @@ export class RoutingViewQuery implements ViewQuery {
       if (!local?.views.isReady(request.view, request.partition, request.at))
         return this.ask(name, request, request).then(note);
       this.followed.noteAnswer(request, HERE);
+      const beganMs = clock.monotonicMs();
       return answerHere(local.views, name, request).then(note, (thrown: unknown) => {
-        if (!this.mayAskAnother(toTidelineError(thrown), request)) throw thrown;
-        return this.ask(name, request, request).then(note);
+        const error = toTidelineError(thrown);
+        if (!this.mayAskAnother(error, request)) throw thrown;
+        return this.ask(name, request, request, { beganMs, error }).then(note);
       });
     };
   }
 
-  private async ask<N extends Name>(name: N, request: Request<N>, part: PartitionRequest): Promise<Response<N>> {
+  /** `ofHere` is the attempt of this process, if that has failed already. Its time counts against the request's timeout. */
+  private async ask<N extends Name>(
+    name: N,
+    request: Request<N>,
+    part: PartitionRequest,
+    ofHere?: { readonly beganMs: number; readonly error: TidelineError },
+  ): Promise<Response<N>> {
     const { clock, local } = this.options;
-    const deadline = clock.monotonicMs() + part.timeoutMs;
+    const deadline = (ofHere?.beganMs ?? clock.monotonicMs()) + part.timeoutMs;
     const round = firstRound();
     const failures = new HostFailures(clock, deadline);
     // A backup's calls are routed by their topic, so their `unknown-view` is not about the view of that name.
     const isOfView = !(name in viewBackupServiceV1);
     const explained = async (error: TidelineError): Promise<TidelineError> =>
       isOfView ? this.explained(error, part) : error;
+    const noteFailure = (host: Host, error: TidelineError): void => {
+      // A lost connection means an unknown outcome only for a write, so a query reports it as `not-ready`.
+      failures.add(
+        host,
+        error.code === 'connection-lost' ? unreachable(part, error) : error,
+        isOfView && this.hosts.knows(part.view),
+      );
+    };
+    if (ofHere !== undefined) {
+      noteFailure(HERE, ofHere.error);
+      round.failedHosts.add(HERE);
+    }
     for (;;) {
       const host = await this.hostFor(part, round, deadline, failures.retriesUntilMs).catch(async (error: unknown) => {
         throw await explained(failures.best ?? toTidelineError(error));
       });
-      const isOverdue = clock.monotonicMs() >= deadline;
+      const leftMs = deadline - clock.monotonicMs();
+      const isOverdue = leftMs <= 0;
+      const sent = failures.best === null ? request : withinMs(request, leftMs + LAST_CHANCE_MS);
       try {
         const askOne = (each: ReconnectingPeer): Promise<Response<N>> =>
-          askHost(each, name, request, deadline - clock.monotonicMs() + ANSWER_SLACK_MS);
+          askHost(each, name, sent, deadline - clock.monotonicMs() + ANSWER_SLACK_MS);
         const isHedged = this.hosts.hasSeveralRegions && (name === 'page' || name in viewServiceV1);
         if (host === HERE || !isHedged || this.followed.hostOf(part) !== null) {
-          const response = await (host === HERE ? askHere(local!.views, name, request) : askOne(host));
+          const response = await (host === HERE ? askHere(local!.views, name, sent) : askOne(host));
           this.followed.noteAnswer(part, host);
           return response;
         }
@@ -411,9 +438,8 @@ export class RoutingViewQuery implements ViewQuery {
         // An earlier host has used up the time, and has said why.
         if (isOverdue && error.code === 'timeout') throw await explained(failures.best ?? error);
         if (!this.mayAskAnother(error, part)) throw await explained(error);
-        const isOfTopic = isOfView && this.hosts.knows(part.view);
-        // A lost connection means an unknown outcome only for a write, so a query reports it as `not-ready`.
-        failures.add(host, error.code === 'connection-lost' ? unreachable(part, error) : error, isOfTopic);
+        // A host that had almost no time says less than the one that has used it up.
+        if (!isOverdue || failures.best === null) noteFailure(host, error);
         round.failedHosts.add(host);
       }
     }
@@ -558,6 +584,12 @@ export class RoutingViewQuery implements ViewQuery {
     return this.knownTopicOf(view);
   }
 }
+
+/** Returns the request with a timeout of at most this time, if it has one. */
+const withinMs = <Sent>(request: Sent, ms: number): Sent => {
+  const { timeoutMs = 0 } = (request ?? {}) as { readonly timeoutMs?: number };
+  return timeoutMs > ms ? { ...request, timeoutMs: Math.max(1, Math.floor(ms)) } : request;
+};
 
 const partOfBackup = ({ topic, partition }: PartitionPlace, timeoutMs: number): PartitionRequest => ({
   view: topic,
