@@ -299,7 +299,7 @@ test(
     ]);
     expect([right, refused]).toEqual([left, ['forbidden', 'forbidden', 'forbidden']]);
     const pinOf = (client: TidelineClient, views: string[]) =>
-      client['router'].ask(gatewayServiceV1.pin, { views }, null);
+      client['router'].ask(gatewayServiceV1.pin, { views, timeoutMs: 0 }, null);
     expect([await pinOf(acme, ['total']), await pinOf(acme, ['missing'])]).toEqual([
       { id: '', views: [] },
       { id: '', views: [] },

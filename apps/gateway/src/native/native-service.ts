@@ -167,7 +167,7 @@ const serveUser = (
       flushChanges: (request) => services.flushable.flush(user, request),
       holdIntake: (request) => services.holdIntake(user, request),
       holdWrites: (request) => services.transactions.holdWrites(user, request),
-      pin: ({ views }) => services.transactions.pins.make(user, views),
+      pin: ({ views, timeoutMs }) => services.transactions.pins.make(user, views, timeoutMs),
       results: (request) => reads.results(user, request),
       archive: (request) => reads.archive(user, request),
       // An earlier client would take the zeros of withheld counts for true.

@@ -35,14 +35,14 @@ export class Pins {
   }
 
   /** See `gatewayServiceV1.pin`. @throws (rejects) TidelineError `pin-lost` · `bad-request` · the errors of a default read */
-  async make(user: User, asked: readonly string[]): Promise<{ id: string; views: string[] }> {
+  async make(user: User, asked: readonly string[], timeoutMs: number): Promise<{ id: string; views: string[] }> {
     const { log, level, system, calls, topics: directory, views: hosts } = this.parts;
     if (asked.length > VIEWS_MAX) throw new TidelineError('bad-request', `one moment has at most ${VIEWS_MAX} views`);
     user.enter();
     level.assert(LEVEL_OF.pins, 'reads at one moment');
     const views = (await Promise.all([...new Set(asked)].map((view) => this.pinnable(user, view)))).flat();
     if (views.length === 0) return { id: '', views };
-    const deadlineMs = this.points.deadlineMs(undefined);
+    const deadlineMs = this.points.deadlineMs(timeoutMs);
     const topics = [...new Set(views.flatMap((view) => directory.topicsBehind(view)))];
     const places = placesOf(topics);
     const first = await barriersOf(log, places, this.points.remainingMs(deadlineMs));

@@ -53,7 +53,11 @@ export class Pins {
       await new Promise<void>((resolve) => this.scheduler.defer(resolve));
       const askedAt = (request.askedAt = tick());
       try {
-        const { id, views: pinned } = await this.router.ask(gatewayServiceV1.pin, { views }, null, {});
+        const { id, views: pinned } = await this.router.ask(
+          gatewayServiceV1.pin,
+          (timeoutMs) => ({ views, timeoutMs }),
+          null,
+        );
         const times = { askedAt, answeredAt: tick(), isAtomic: true, held: null };
         return { id, clusterId: this.clusterId, views: new Set(pinned), ...times };
       } finally {

@@ -241,5 +241,5 @@ export const gatewayServiceV1 = {
    * Makes a pin: a moment after the call's start, at which views can be read for PIN_MS. The answer leaves out the views that the user
    * may not read, that do not exist, or that come from another Kafka.
    */
-  pin: requestCall(0x042e, message({ views: list(text) }), message({ id: text, views: list(text) })),
+  pin: requestCall(0x042e, message({ views: list(text), timeoutMs: u32 }), message({ id: text, views: list(text) })),
 } as const;

@@ -109,13 +109,19 @@ test.each(['changes', 'a copy'])(
 );
 
 test(
-  'the intake goes on by itself once a full heap has room again',
+  'a full heap holds the intake, the client of a derived view learns that reason, and the intake goes on by itself once there is room',
   onScene(async (scene) => {
     const nodes = await scene.start();
     nodes[1].heapBytes = 1.9 * 1024 ** 3;
     await scene.untilProblem('memory-full');
     await scene.work(30, 200);
     await scene.untilProblem('intake-stopped', /heap/);
+    const client = await scene.connect();
+    const read = () => client.view('totals').get('ann');
+    const results = await Promise.allSettled([read(), client.atOneMoment(read)]);
+    expect(results).toMatchObject(
+      results.map(() => ({ reason: { message: expect.stringMatching(/is held up: .*heap/) } })),
+    );
     nodes[1].heapBytes = 0;
     expect(await scene.compare()).toEqual([]);
   }),
