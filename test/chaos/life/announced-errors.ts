@@ -11,6 +11,9 @@ interface AnnouncedError {
 /** The chore that lasts for a whole soak, during which the machine may stall. */
 export const SOAK = 'soak';
 
+/** Stands for a chore throughout a life on real processes, which share two cores. */
+export const BUSY_MACHINE = 'busy machine';
+
 /** Every other error that the application gets fails the run. */
 const ANNOUNCED: readonly AnnouncedError[] = [
   {
@@ -19,11 +22,21 @@ const ANNOUNCED: readonly AnnouncedError[] = [
     is: (error, call) => isMemoryFull(error) && call.startsWith('write'),
   },
   {
+    manual: 'limits.md#memory-of-views',
+    chore: 'full memory',
+    is: ({ message }, call) => call.startsWith('read') && /is held up: topic bikes is full/.test(message),
+  },
+  {
     manual: 'projections.md#skipped-events',
     chore: 'burst of bad events',
     is: ({ code }, call) => code === 'view-halted' && call === 'read of balances',
   },
   { manual: 'operations.md#failures-and-maintenance', chore: SOAK, is: ({ code }) => code === 'timeout' },
+  {
+    manual: 'live.md#atonemoment',
+    chore: BUSY_MACHINE,
+    is: ({ message }) => /found no moment in time: .*(a node is slow|has not answered in time)/.test(message),
+  },
   // The following chores are done only on seeded nodes.
   {
     manual: 'operations.md#failures-and-maintenance',

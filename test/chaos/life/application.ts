@@ -5,7 +5,7 @@ import type { Cluster } from '#api';
 import { TidelineClient } from '#client';
 import { toTidelineError, type Rng } from '#kernel';
 import { ReadFailures } from '../../support/read-failures.js';
-import { announcementOf } from './announced-errors.js';
+import { BUSY_MACHINE, announcementOf } from './announced-errors.js';
 import type { Journal } from './journal.js';
 import type { Event, Model } from './model.js';
 import type { LifeNode } from './nodes.js';
@@ -121,7 +121,11 @@ export class Application implements Surroundings {
       return result;
     } catch (error) {
       const { code, outcome, message } = toTidelineError(error);
-      const manual = announcementOf(error, name, [choreAtStart, journal.chore]);
+      const manual = announcementOf(error, name, [
+        choreAtStart,
+        journal.chore,
+        ...(this.site.isBusy ? [BUSY_MACHINE] : []),
+      ]);
       if (manual === null) journal.problem(`a ${name} fails with ${code} (${outcome}): ${message}`);
       else journal.count('errors', `${code} (${manual})`);
       if (view !== undefined)

@@ -83,6 +83,7 @@ export const realSite = ({ turnMs, ...given }: RealSiteOptions): Site => {
   return {
     ...given,
     parts: [orders, payments, billing, carts, mailer, meter, jobs, visits, bank, ...(database ? [rentals] : [])],
+    isBusy: true,
     memoryBytesMax: 48 * 1024 * 1024,
     turnMs: () => turnMs,
     launch: (launch) => {

@@ -34,10 +34,8 @@ const plain: Shape = {
 };
 
 /** The application may write its topics and use its groups, and may only read the other views. BullMQ's keys are in `default`. */
-const WRITTEN = [
-  ...['orders', 'payments', 'ledger', 'carts', 'usage', 'clicks', 'accounts', 'transfers', 'turnover', 'default'],
-  ...['riders', 'rentals', 'rental-steps', 'billing', 'mailer'],
-];
+const WRITTEN =
+  'orders payments ledger carts usage clicks accounts transfers turnover riders rentals rental-steps billing mailer default';
 const logins = {
   operator: { user: 'admin', password: 'secret of the operator' },
   application: { user: 'shop', password: 'secret of the application' },
@@ -49,7 +47,7 @@ const users: Shape = {
   start: async (operator) => {
     await operator.startAll();
     const { user, password } = logins.application;
-    const allow = ['read *', ...WRITTEN.map((topic) => `write ${topic}`)];
+    const allow = ['read *', ...WRITTEN.split(' ').map((topic) => `write ${topic}`)];
     await operator.nodes[0].call('/v1/users', { name: user, password, allow });
   },
 };

@@ -50,6 +50,8 @@ export interface Site {
   readonly database: Database | null;
   /** The users as whom the operator and the application log in; null if the cluster has none. */
   readonly logins: { readonly operator: Login; readonly application: Login } | null;
+  /** Whether the nodes compete for a real machine's cores, so that any of them may be slow at any time. */
+  readonly isBusy: boolean;
   /** The `--memory-max` with which the nodes begin. */
   readonly memoryBytesMax: number;
   /** Returns the pause before a writer's next write, and before the next probe of the nodes. */

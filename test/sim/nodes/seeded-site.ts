@@ -24,6 +24,7 @@ export class SeededSite implements Site {
   readonly folder = FOLDER;
   readonly basePort = BASE_PORT;
   readonly memoryBytesMax = 8 * 1024 * 1024;
+  readonly isBusy = false;
   readonly logins = null;
   readonly database: SeededDatabase | null;
   private readonly files = new Map<string, string>();
