@@ -93,8 +93,10 @@ class Shop {
       const pages = await Promise.all([0, 1].map((partition) => this.client.fetch('changes', { partition, from: 0 })));
       return pages.flatMap(({ records }) => records.map(({ key, value }) => `${String(key)}=${String(value)}`));
     };
-    await untilTrue('the changes', async () => (await published()).length >= this.orders, WAIT_MS);
-    expect((await published()).sort()).toEqual(Array.from({ length: this.orders }, (_, i) => `o${i + 1}=2`).sort());
+    // Any replica answers a fetch, so a second one could get fewer records from a replica that is behind.
+    let changes: string[] = [];
+    await untilTrue('the changes', async () => (changes = await published()).length >= this.orders, WAIT_MS);
+    expect(changes.sort()).toEqual(Array.from({ length: this.orders }, (_, i) => `o${i + 1}=2`).sort());
   }
 }
 

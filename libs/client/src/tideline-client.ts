@@ -592,7 +592,8 @@ export class TidelineClient {
 
   /**
    * Reads the records of one partition from offset `from`, where 0 means the start of the log. Waits up to `maxWaitMs` for the first record
-   * (default 0, at most 60,000). Errors: `unknown-topic` · `offset-out-of-range`
+   * (default 0, at most 60,000). Any replica may answer, so the page can lack the newest records: go on from its `nextOffset`.
+   * Errors: `unknown-topic` · `offset-out-of-range`
    */
   async fetch(
     topic: string,

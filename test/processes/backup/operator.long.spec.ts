@@ -106,7 +106,7 @@ test("the manual's commands get topics back, while the others keep their state",
   await askTideline(['backup', root, ...through(port)]);
 
   await rest(port, 'POST', '/topics', clicks);
-  const [, recipe] = /## One topic\n[^`]*```sh\n([^`]*)\n```/.exec(readFileSync('docs/backup.md', 'utf8'))!;
+  const [, recipe] = /## One topic\n.*?```sh\n([^`]*)\n```/s.exec(readFileSync('docs/backup.md', 'utf8'))!;
   let beside = 0;
   for (const line of recipe.split('\n')) {
     const replaced: Record<string, string> = {
