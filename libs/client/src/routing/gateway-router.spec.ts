@@ -72,6 +72,20 @@ test.each(['not-ready', 'timeout'] as const)(
   },
 );
 
+test('a read names what a gateway has waited for, although that gateway is far away or busy', async () => {
+  const { time, cluster, client } = await setUp();
+  const lateMs = 300;
+  for (const gateway of cluster.gateways) {
+    const request = gateway.request.bind(gateway);
+    gateway.request = (method, payload, responder, connection) => {
+      if (method !== gatewayServiceV1.get.method) return request(method, payload, responder, connection);
+      const { timeoutMs } = gatewayServiceV1.get.decodeRequest(payload, responder.level);
+      time.after(timeoutMs + lateMs, () => responder.fail(new TidelineError('timeout', 'the intake is held up')));
+    };
+  }
+  expect((await time.until(errorOf(client.get('orders', 'key')))).message).toContain('the intake is held up');
+});
+
 test('after one append has shown an election, a silent former leader delays no other partition', async () => {
   const { time, cluster, client, one, two } = await setUp();
   const write = (topic: string) => time.until(client.set(topic, 'key', 'value'));

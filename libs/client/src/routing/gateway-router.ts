@@ -44,8 +44,10 @@ export const attemptMsFor = (bytes: number, timeoutMs: number): number =>
 const LAG_MS_MAX = 10_000;
 /** The message of a timeout on this side of a connection. A gateway's own timeout says what it has waited for. */
 const NO_ANSWER = 'no answer in time';
-/** The gateway gets a slightly shorter timeout than the client, so that its answer arrives before the client times out. */
-const answerWithinMs = (waitMs: number): number => Math.max(1, Math.floor(waitMs - Math.min(100, waitMs / 10)));
+/** The time that a round trip to another continent, or a busy gateway's event loop, may add to an answer. */
+const LATE_MS_MAX = 400;
+/** The gateway gets a shorter timeout than the client, so that its answer, which names what it has waited for, arrives in time. */
+const answerWithinMs = (waitMs: number): number => Math.max(1, Math.floor(waitMs - Math.min(LATE_MS_MAX, waitMs / 10)));
 
 export interface RouterOptions {
   readonly pool: GatewayPool;
