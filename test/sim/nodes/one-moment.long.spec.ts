@@ -476,6 +476,22 @@ test(
 );
 
 test(
+  'a call that waits past its time for the rest after long holds says so',
+  onSeededNodes(async (cluster) => {
+    const nodes = await cluster.start({ views: VIEWS });
+    await keepWriting(await connect(nodes));
+    const client = await TidelineClient.connect({ addresses: [nodes[0].nativeAddress], timeoutMs: 7_000 });
+    const get = getOf(client);
+    // Each hold now lasts as long as it may, so the second one is followed by a rest of ten seconds.
+    Object.assign(cluster.simulation.network.weather, { delayMsMin: 90, delayMsMax: 90 });
+    const read = () => Promise.all([get('left'), get('right')]);
+    await expect(client.atOneMoment(read)).rejects.toThrow(
+      /found no moment in time: .*recent pauses of their writes were long/,
+    );
+  }),
+);
+
+test(
   'a call outlasts a node that stands still for longer than a moment',
   onSeededNodes(async (cluster) => {
     const nodes = await cluster.start({ nodes: 1, views: VIEWS });

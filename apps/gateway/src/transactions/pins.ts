@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { GroupCalls, LogPorts, LogTopic } from '#command-log';
-import { KAFKA_INTAKE, LEVEL_OF, TidelineError, isTidelineError } from '#kernel';
+import { KAFKA_INTAKE, LEVEL_OF, TidelineError, isTidelineError, waitAtMost } from '#kernel';
 import { LINEARIZABLE, ReadPoints, partitionsOf, type ReadPointsParts } from '#view-reads';
-import type { ViewQuery } from '#views';
+import { pinLost, type ViewQuery } from '#views';
 import type { User } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
 import type { SystemServices } from '../service/system-services.js';
@@ -10,6 +10,8 @@ import type { TopicDirectory } from '../service/topic-directory.js';
 import { barriersOf, cutOf, isFollowed, placesOf } from './pin-cuts.js';
 
 const VIEWS_MAX = 256;
+const NO_TURN =
+  'the topics could not be held yet, because a node is slow or away, or because recent pauses of their writes were long';
 
 export interface PinsParts extends Pick<LogPorts, 'log'>, Pick<ReadPointsParts, 'limits' | 'time'> {
   readonly views: ViewQuery;
@@ -36,7 +38,7 @@ export class Pins {
 
   /** See `gatewayServiceV1.pin`. @throws (rejects) TidelineError `pin-lost` · `bad-request` · the errors of a default read */
   async make(user: User, asked: readonly string[], timeoutMs: number): Promise<{ id: string; views: string[] }> {
-    const { log, level, system, calls, topics: directory, views: hosts } = this.parts;
+    const { log, level, system, calls, time, topics: directory, views: hosts } = this.parts;
     if (asked.length > VIEWS_MAX) throw new TidelineError('bad-request', `one moment has at most ${VIEWS_MAX} views`);
     user.enter();
     level.assert(LEVEL_OF.pins, 'reads at one moment');
@@ -55,9 +57,13 @@ export class Pins {
       void hosts.pin({ id, views, cut: cutOf(places, second), isProven: true });
       return { id, views };
     }
-    await system.groups.open();
     const holdsWrites = topics.some((topic) => !isFollowed(topic) && busy.some(({ id }) => id === topic.id));
-    return { id: await calls!.pin({ views, topics: topics.map(({ name }) => name), holdsWrites }), views };
+    const request = { views, topics: topics.map(({ name }) => name), holdsWrites };
+    const pinned = system.groups.open().then(() => calls!.pin(request));
+    // The rest between two holds (hold-budget.ts) can outlast the caller, who would then get a timeout without a reason.
+    const id = await waitAtMost(time.scheduler, this.points.remainingMs(deadlineMs), pinned);
+    if (id === undefined) throw pinLost(NO_TURN);
+    return { id, views };
   }
 
   /** Returns the view's name in a list, or an empty list. A read of a view that is left out tells the user why. */
