@@ -178,6 +178,7 @@ const backUpAndRestore: Chore = async (operator) => {
     for (const finding of findings) journal.problem(`${reader} differs: ${finding}`);
   await app.close();
   await beside.stop();
+  await site.database?.dropSlotBeside();
 };
 
 export const CHORES: Readonly<Record<string, Chore>> = {

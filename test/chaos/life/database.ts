@@ -1,6 +1,9 @@
 import pg from 'pg';
 import type { PostgresServer } from '../../support/postgres-server.js';
 
+/** The replication slot of the node that is restored beside the cluster, since each cluster needs its own. */
+export const SLOT_BESIDE = 'beside';
+
 export interface Bike {
   readonly station: string;
   readonly cents: number;
@@ -15,6 +18,8 @@ export interface Database {
   readonly bikes: ReadonlyMap<string, Bike>;
   /** Commits a row, or with null its deletion. */
   write(key: string, bike: Bike | null): Promise<void>;
+  /** Follows docs/postgres.md#check-the-slot. The next restored node is another cluster, and would refuse its predecessor's slot. */
+  dropSlotBeside(): Promise<void>;
 }
 
 /** Gives a new database the rows for the first table snapshot. */
@@ -51,5 +56,10 @@ export class RealDatabase implements Database {
       [key, bike.station, bike.cents, bike.isBroken],
     );
     this.bikes.set(key, bike);
+  }
+
+  async dropSlotBeside(): Promise<void> {
+    for (const call of ['pg_terminate_backend(active_pid, 5000)', 'pg_drop_replication_slot(slot_name)'])
+      await this.client.query(`SELECT ${call} FROM pg_replication_slots WHERE slot_name = $1`, [SLOT_BESIDE]);
   }
 }

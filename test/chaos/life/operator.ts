@@ -2,6 +2,7 @@ import type { Cluster } from '#api';
 import { randomBelow, type Rng } from '#kernel';
 import type { Findings } from '../final-checks.js';
 import { countsOn, eventually } from './agreement.js';
+import { SLOT_BESIDE } from './database.js';
 import type { Journal } from './journal.js';
 import { Model, type Counts } from './model.js';
 import { LifeNode } from './nodes.js';
@@ -10,8 +11,7 @@ import type { Site } from './site.js';
 
 /** Three nodes, one that is added, one in another region, and one that is restored beside them. */
 export const MACHINES = 6;
-/** The option of the node that is restored beside the cluster, since each cluster needs a replication slot of its own. */
-export const OWN_SLOT = '--postgres-slot=beside';
+export const OWN_SLOT = `--postgres-slot=${SLOT_BESIDE}`;
 
 export interface Backup {
   /** The writes that were acknowledged before the backup began, and the model when it had ended. */

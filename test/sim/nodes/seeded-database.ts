@@ -23,4 +23,8 @@ export class SeededDatabase implements Database {
     if (bike === null) this.bikes.delete(key);
     else this.bikes.set(key, bike);
   }
+
+  async dropSlotBeside(): Promise<void> {
+    this.twin.loseSlot();
+  }
 }
