@@ -659,7 +659,7 @@ export class LogProcess implements LogCopies, LogNodes {
 
   /** Transfers this node's leaderships before a stop, so that writes continue without waiting for an election timeout. */
   async handOver(): Promise<void> {
-    this.beats.announceStop();
+    void this.beats.announceStop();
     await waitAtMost(this.environment.scheduler, HAND_OVER_MS, new Promise<void>((done) => this.node.handOver(done)));
   }
 

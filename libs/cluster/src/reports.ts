@@ -71,6 +71,8 @@ export class Reports {
       disk: disk ?? new DiskTrend(sample),
       code,
     });
+    // A node without a log has no connections to peers, whose end would show its stop. Its intakes would otherwise rest until its lease ends.
+    if (beat.isStopping === true && !beat.holds.includes('log')) this.expire(beat.directory);
   }
 
   /** Gives a new node a lease before its first beat. */

@@ -105,11 +105,14 @@ export class Beats {
     return () => this.listeners.delete(listener);
   }
 
-  /** Tells the cluster now, and with each further beat, that this node is to get no more leaderships. */
-  announceStop(): void {
+  /**
+   * Tells the cluster now, and with each further beat, that this node is stopping. It then gets no more leaderships, and a node without a
+   * log counts as away. It never rejects.
+   */
+  async announceStop(): Promise<void> {
     if (this.isStopping) return;
     this.isStopping = true;
-    this.options.controller.beat(this.report()).catch(() => undefined);
+    await this.options.controller.beat(this.report()).catch(() => undefined);
   }
 
   close(): void {

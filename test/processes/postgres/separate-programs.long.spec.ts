@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import type { Cluster } from '#api';
 import { cleanups } from '../../../libs/kernel/src/testing/index.js';
 import { runTideline } from '../../support/command-line.js';
 import { hasPostgres, startPostgres } from '../../support/postgres-server.js';
@@ -45,5 +46,13 @@ export const tagged = table(tags).aggregate({ tags: count() }).view({ name: 'tag
     expect(await runTideline(['--address', nativeAddress, 'intake', 'remove', '--yes'])).toMatchObject({ code: 0 });
     expect(await server.sql('SELECT slot_name FROM pg_replication_slots')).toEqual([]);
     await untilTrue('the end of the halt', async () => (await textOf('tagged')) === '{"tags":1}');
+
+    // The intake moves when its runner counts as away. After a kill, that takes a lease of ten seconds.
+    await materializers.find((each) => each !== runner)!.stop();
+    const isOnlyLogUp = async (): Promise<boolean> => {
+      const { nodes } = (await (await fetch(`http://127.0.0.1:${port}/v1/cluster`)).json()) as Cluster;
+      return nodes.filter(({ state }) => state === 'up').length === 1;
+    };
+    await untilTrue('a stopped materializer to be away before its lease ends', isOnlyLogUp, 5_000);
   },
 );
