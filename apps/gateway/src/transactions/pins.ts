@@ -5,6 +5,7 @@ import { LINEARIZABLE, ReadPoints, partitionsOf, type ReadPointsParts } from '#v
 import { pinLost, type ViewQuery } from '#views';
 import type { User } from '../access/user.js';
 import type { ClusterLevel } from '../service/cluster-level.js';
+import type { GatewayTime } from '../service/gateway-options.js';
 import type { SystemServices } from '../service/system-services.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
 import { barriersOf, cutOf, isFollowed, placesOf } from './pin-cuts.js';
@@ -13,7 +14,8 @@ const VIEWS_MAX = 256;
 const NO_TURN =
   'the topics could not be held yet, because a node is slow or away, or because recent pauses of their writes were long';
 
-export interface PinsParts extends Pick<LogPorts, 'log'>, Pick<ReadPointsParts, 'limits' | 'time'> {
+export interface PinsParts extends Pick<LogPorts, 'log'>, Pick<ReadPointsParts, 'limits'> {
+  readonly time: GatewayTime;
   readonly views: ViewQuery;
   readonly topics: TopicDirectory;
   readonly level: ClusterLevel;
