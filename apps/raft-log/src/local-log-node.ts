@@ -1,5 +1,6 @@
 import {
   FIRST_PROGRAM,
+  LEVEL_OF,
   NO_OFFSET,
   TidelineError,
   asGroupId,
@@ -342,6 +343,7 @@ export class LocalLogNode implements LogNode, LocalNode {
       ...(medianMs !== null && { medianMs }),
       ...(metadata !== null && metadata.users.all.size > 0 && { hasUsers: true }),
       ...awayNodesOf(metadata),
+      ...hostsByAgeOf(metadata),
       // A node that has not read its metadata yet knows the level from its last run.
       level: metadata?.topics.size ? metadata.members.level : (follower?.parts.directory.level ?? FIRST_PROGRAM.level),
       topics: metadata ? [...metadata.topics.values()].map((topic) => this.describeTopic(topic, metadata)) : [],
@@ -468,4 +470,12 @@ const awayNodesOf = (metadata: ClusterMetadata | null): { readonly awayNodes?: N
     state === 'away' ? id : [],
   );
   return awayNodes.length === 0 ? {} : { awayNodes };
+};
+
+const hostsByAgeOf = (metadata: ClusterMetadata | null): { readonly hostsByAge?: NodeId[] } => {
+  if (metadata === null || metadata.members.level < LEVEL_OF.hostsByAge) return {};
+  const nodes = [...metadata.members.nodes.values()].filter(({ state }) => state !== 'gone');
+  const hosts = nodes.filter(({ holds }) => holds.includes('views'));
+  if (hosts.length === nodes.length) return {};
+  return { hostsByAge: hosts.toSorted((a, b) => a.since - b.since || a.id - b.id).map(({ id }) => id) };
 };

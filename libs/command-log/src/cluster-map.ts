@@ -70,8 +70,8 @@ const differOnlyInOffsets = (one: unknown, other: unknown): boolean => {
 
 /** Returns the description with the parts of another that come from the metadata. The level always goes with the topics. */
 const withMetadataOf = (
-  { hasUsers: _hadUsers, awayNodes: _wereAway, ...description }: ClusterDescription,
-  { metadataOffset, nextGroup, topics, level, hasUsers, awayNodes }: ClusterDescription,
+  { hasUsers: _hadUsers, awayNodes: _wereAway, hostsByAge: _earlierAges, ...description }: ClusterDescription,
+  { metadataOffset, nextGroup, topics, level, hasUsers, awayNodes, hostsByAge }: ClusterDescription,
 ): ClusterDescription => ({
   ...description,
   metadataOffset,
@@ -80,6 +80,7 @@ const withMetadataOf = (
   level,
   ...(hasUsers && { hasUsers }),
   ...(awayNodes && { awayNodes }),
+  ...(hostsByAge && { hostsByAge }),
 });
 
 /** Whether the describing node reaches no node of another region, although there are some. */

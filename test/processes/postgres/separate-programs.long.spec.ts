@@ -12,7 +12,7 @@ export const tags = topic('tags', { value: z.object({}), postgres: { table: 'tag
 export const tagged = table(tags).aggregate({ tags: count() }).view({ name: 'tagged', version: 1 });`;
 
 (hasPostgres('the intake of separate programs') ? test : test.skip)(
-  'another materializer takes the intake over from a killed one, views stay halted for a row that it leaves out, and a separate gateway can remove it',
+  'another materializer takes the intake over from a killed one and keeps it, views stay halted for a row that it leaves out, and a separate gateway can remove it',
   async () => {
     const server = await startPostgres();
     await server.sql(`${BANK_SQL}; CREATE TABLE tags (name text PRIMARY KEY); INSERT INTO tags VALUES ('new')`);
@@ -35,6 +35,10 @@ export const tagged = table(tags).aggregate({ tags: count() }).view({ name: 'tag
     const materializers = cluster.launcher.processes.filter(({ app }) => app === 'materializer');
     const runs = async ({ url }: { url: string }) =>
       /^tideline_intake_lag/m.test(await (await fetch(`${url}/metrics`)).text());
+    const countUp = async (): Promise<number> => {
+      const { nodes } = (await (await fetch(`http://127.0.0.1:${port}/v1/cluster`)).json()) as Cluster;
+      return nodes.filter(({ state }) => state === 'up').length;
+    };
     const runner = materializers[(await Promise.all(materializers.map(runs))).indexOf(true)];
     await runner.stop('SIGKILL');
     await moveIn(server, 1, 100);
@@ -43,16 +47,23 @@ export const tagged = table(tags).aggregate({ tags: count() }).view({ name: 'tag
     expect(await gapsOf(port)).toEqual([]);
     await expectHalts();
 
+    runner.start();
+    await cluster.launcher.ready(undefined, [runner]);
+    await untilTrue('the return of the killed materializer', async () => (await countUp()) === 3);
+    await moveIn(server, 1, 10);
+    await expectRowsOf(server, port);
+    expect(await Promise.all(materializers.map(runs))).toEqual(materializers.map((each) => each !== runner));
+
     expect(await runTideline(['--address', nativeAddress, 'intake', 'remove', '--yes'])).toMatchObject({ code: 0 });
     expect(await server.sql('SELECT slot_name FROM pg_replication_slots')).toEqual([]);
     await untilTrue('the end of the halt', async () => (await textOf('tagged')) === '{"tags":1}');
 
     // The intake moves when its runner counts as away. After a kill, that takes a lease of ten seconds.
     await materializers.find((each) => each !== runner)!.stop();
-    const isOnlyLogUp = async (): Promise<boolean> => {
-      const { nodes } = (await (await fetch(`http://127.0.0.1:${port}/v1/cluster`)).json()) as Cluster;
-      return nodes.filter(({ state }) => state === 'up').length === 1;
-    };
-    await untilTrue('a stopped materializer to be away before its lease ends', isOnlyLogUp, 5_000);
+    await untilTrue(
+      'a stopped materializer to be away before its lease ends',
+      async () => (await countUp()) === 2,
+      5_000,
+    );
   },
 );

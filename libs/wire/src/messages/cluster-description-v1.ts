@@ -216,5 +216,7 @@ const withMedian = joined(clusterState, optionalField(LEVEL_OF.clockMedian, 'med
 /** `hasUsers` is absent while the cluster has none. It is for processes that load releases, and do not follow the metadata. */
 const withUsers = joined(withMedian, optionalField(LEVEL_OF.releases, 'hasUsers', bool));
 /** The nodes that the metadata has as away, if there are any. Unlike `alive`, that is the same on all nodes, and covers one that stands still. */
-export const clusterDescription = joined(withUsers, optionalField(LEVEL_OF.releases, 'awayNodes', list(nodeId)));
+const withAway = joined(withUsers, optionalField(LEVEL_OF.releases, 'awayNodes', list(nodeId)));
+/** The nodes that host views, beginning with the one that has been up longest. It is absent unless a log node hosts no views. */
+export const clusterDescription = joined(withAway, optionalField(LEVEL_OF.hostsByAge, 'hostsByAge', list(nodeId)));
 export type ClusterDescriptionMessage = Decoded<typeof clusterDescription>;
