@@ -31,6 +31,11 @@ const ANNOUNCED: readonly AnnouncedError[] = [
     chore: 'burst of bad events',
     is: ({ code }, call) => code === 'view-halted' && call === 'read of balances',
   },
+  {
+    manual: 'operations.md#ways-to-run-it',
+    chore: 'replaced disk',
+    is: ({ message }) => /materializer \d+, which runs the intake, does not answer/.test(message),
+  },
   { manual: 'operations.md#failures-and-maintenance', chore: SOAK, is: ({ code }) => code === 'timeout' },
   {
     manual: 'live.md#atonemoment',

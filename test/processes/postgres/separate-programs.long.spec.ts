@@ -41,6 +41,8 @@ export const tagged = table(tags).aggregate({ tags: count() }).view({ name: 'tag
     };
     const runner = materializers[(await Promise.all(materializers.map(runs))).indexOf(true)];
     await runner.stop('SIGKILL');
+    const refused = await fetch(`http://127.0.0.1:${port}/v1/views/tags/entries/new?timeoutMs=1000`);
+    expect(await refused.text()).toMatch(/materializer \d+, which runs the intake, does not answer/);
     await moveIn(server, 1, 100);
     await expectRowsOf(server, port);
     await expectEventsOf(server, port);
