@@ -189,6 +189,15 @@ describe('verify', () => {
     expectFound(META);
   });
 
+  test('does not call the end of a log unacknowledged if the hard state, which would tell, is lost', () => {
+    const last = paths('.log').at(-1)!;
+    disk.cutShort(last, disk.contents(last).findLastIndex((byte) => byte !== 0) - 100);
+    disk.cutShort(STATE, 10);
+    expect(problems().filter(({ file }) => file === last)).toMatchObject([
+      { severity: 'damage', what: expect.stringContaining('may have been acknowledged') },
+    ]);
+  });
+
   test('reports a leftover temporary file as a warning, not as damage', () => {
     disk.openSync(`${GROUP_DIRECTORY}/00000000000000000050.checkpoint.tmp`, { create: true }).closeSync();
     expect(problems()).toMatchObject([{ severity: 'warning', advice: expect.stringContaining('next start') }]);

@@ -294,7 +294,10 @@ class GroupVerifier {
     if (finding.kind === 'older')
       return this.report('damage', name, finding.reason, { advice: adviceOnOlder(this.group) });
     const { position, fromOffset: from } = finding;
-    if (finding.kind === 'torn-tail') {
+    if (finding.kind === 'torn-tail' && this.state === null) {
+      const what = `the last write is incomplete (${finding.bytes} bytes). It may have been acknowledged: only the hard state would tell`;
+      this.report('damage', name, what, { position, from, advice: adviceOnLost(this.group) });
+    } else if (finding.kind === 'torn-tail') {
       const what = `a write that a crash cut short (${finding.bytes} bytes); it was never acknowledged`;
       this.report('warning', name, what, { position, from });
     } else if (finding.kind === 'corruption') {

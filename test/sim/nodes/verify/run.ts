@@ -43,7 +43,7 @@ const waitUpTo = async (ms: number, condition: () => Promise<boolean>): Promise<
 
 /** Whether the node has ended with an error that it has printed, or reports a loss in its status. */
 const namesLoss = async (node: SeededNode): Promise<boolean> => {
-  if (!node.running) return /damaged|missing|older|incomplete/.test(node.process!.output.stderr);
+  if (!node.running) return /damaged|missing|older|incomplete|may have lost/.test(node.process!.output.stderr);
   const status = await ask<Cluster>(node, '/v1/cluster').catch(() => null);
   return status?.json.problems?.some(({ code }) => /^copy-(lost|damaged)|^view-unbuildable/.test(code)) === true;
 };
