@@ -492,6 +492,29 @@ test(
 );
 
 test(
+  'a call that loses several moments names each reason, the latest first',
+  onSeededNodes(async (cluster) => {
+    const { node, client } = await startOneNode(cluster, { views: VIEWS });
+    const get = getOf(client);
+    const next = Promise.withResolvers<void>();
+    let runs = 0;
+    const read = async () => {
+      await get('left');
+      if (++runs > 1) next.resolve();
+      await (runs === 1 ? erased : split);
+      return get('left', 'other');
+    };
+    const erased = sleep(500).then(() => cluster.tideline(node, 'erase', 'u17', 'left', '--yes'));
+    const split = next.promise.then(() =>
+      Promise.all([call(node, '/v1/topics/left', { method: 'PATCH', body: { partitions: 4 } }), sleep(4_000)]),
+    );
+    await expect(client.atOneMoment(read, { timeoutMs: 4_000 })).rejects.toThrow(
+      /in time: .*(split|replaced).*; before that: data were erased after the moment$/,
+    );
+  }),
+);
+
+test(
   'a call outlasts a node that stands still for longer than a moment',
   onSeededNodes(async (cluster) => {
     const nodes = await cluster.start({ nodes: 1, views: VIEWS });

@@ -146,7 +146,10 @@ export class HostPins implements Account {
     const pin = this.pins.get(id);
     if (pin === undefined) throw pinLost(this.reasons.get(id) ?? `no host of view ${view} has the moment any more`);
     const pinned = pin.views.get(view)?.tables.get(partition);
-    if (pinned === undefined) throw pinLost(`no host of view ${view} has stopped at the moment`);
+    if (pinned === undefined)
+      throw pinLost(
+        `no host of view ${view} has kept the moment: the view was being built or split, or was already past it`,
+      );
     if (pinned.table !== content || pinned.readRow !== content.readRow)
       throw pinLost(`view ${view} has been replaced since the moment`);
     return pinned.catchUp();

@@ -49,7 +49,9 @@ export class OneMoment {
     const endMs = clock.monotonicMs() + timeoutMs;
     const text = String(read);
     const known = new Set(views);
-    for (let losses = 0; ;) {
+    /** The reasons for which runs have lost their moments. The last one alone would hide what has used up the time. */
+    const reasons: string[] = [];
+    for (;;) {
       const run = new PinnedRun(this.client, { known, guessed: this.learnedOf(text) });
       const [outcome] = await Promise.allSettled([(async () => withinRun(run, read))()]);
       run.isRunning = false;
@@ -64,9 +66,12 @@ export class OneMoment {
       for (const view of run.views) known.add(view);
       if (flaw.kind === 'failed') throw flaw.error;
       if (flaw.kind === 'unpinnable') return this.proven(read, leftMs, flaw.why);
+      if (flaw.kind === 'lost') reasons.unshift(flaw.error.message);
       if (flaw.kind === 'wrong-guess') this.learned.delete(text);
-      else if (leftMs <= 0) throw noMoment(flaw.kind === 'lost' ? flaw.error.message : FURTHER_VIEWS);
-      if (flaw.kind === 'lost') await pause(scheduler, retryDelayMs(losses++, { ...RETRY_MS, rng: this.rng }));
+      else if (leftMs <= 0)
+        throw noMoment(reasons.length === 0 ? FURTHER_VIEWS : [...new Set(reasons)].join('; before that: '));
+      if (flaw.kind === 'lost')
+        await pause(scheduler, retryDelayMs(reasons.length - 1, { ...RETRY_MS, rng: this.rng }));
     }
   }
 
