@@ -72,6 +72,23 @@ test.each(['not-ready', 'timeout'] as const)(
   },
 );
 
+test.each([
+  ['the intake is starting', 'the intake is starting; before that: node 1 is full'],
+  ['node 2 is full', 'node 2 is full'],
+])('a read that ends with "%s" also names another cause for which it has waited first', async (last, message) => {
+  const { time, cluster, client } = await setUp();
+  let attempts = 0;
+  for (const gateway of cluster.gateways) {
+    const request = gateway.request.bind(gateway);
+    gateway.request = (method, payload, responder, connection) => {
+      if (method !== gatewayServiceV1.get.method) return request(method, payload, responder, connection);
+      const error = new TidelineError('not-ready', attempts++ === 0 ? 'node 1 is full' : last);
+      time.after(attempts === 1 ? 3_000 : 0, () => responder.fail(error));
+    };
+  }
+  expect(await time.until(errorOf(client.get('orders', 'key')))).toMatchObject({ code: 'not-ready', message });
+});
+
 test('a read names what a gateway has waited for, although that gateway is far away or busy', async () => {
   const { time, cluster, client } = await setUp();
   const lateMs = 300;

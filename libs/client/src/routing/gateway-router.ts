@@ -32,6 +32,7 @@ import {
   type TopicDescriptionMessage,
 } from '#wire';
 import type { AppendPort, AppendTarget, BatchOptions } from '../producer/append-port.js';
+import { FailedAttempts, NO_ANSWER } from './failed-attempts.js';
 import type { Gateway, GatewayPool } from './gateway-pool.js';
 
 /** Time for one attempt at a repeatable request, ms. After it another gateway is asked. */
@@ -42,8 +43,6 @@ const BYTES_PER_MS_MIN = 1_000;
 export const attemptMsFor = (bytes: number, timeoutMs: number): number =>
   Math.max(ATTEMPT_TIMEOUT_MS, Math.floor(Math.min(ATTEMPT_TIMEOUT_MS + bytes / BYTES_PER_MS_MIN, 0.75 * timeoutMs)));
 const LAG_MS_MAX = 10_000;
-/** The message of a timeout on this side of a connection. A gateway's own timeout says what it has waited for. */
-const NO_ANSWER = 'no answer in time';
 /** The time that a round trip to another continent, or a busy gateway's event loop, may add to an answer. */
 const LATE_MS_MAX = 400;
 /** The gateway gets a shorter timeout than the client, so that its answer, which names what it has waited for, arrives in time. */
@@ -61,17 +60,6 @@ export interface RouterOptions {
 /** Whether a retriable error is not retried, because any other gateway would answer the same. */
 const isFinal = (error: TidelineError): boolean =>
   error.code === 'storage-full' || error.code === 'too-old' || isRejection(error);
-
-/** Adds the reason for which an earlier attempt was refused. */
-const timeoutAfter = (refusal: TidelineError | null, timeout: TidelineError): TidelineError => {
-  if (refusal === null) return timeout;
-  const { message, outcome, details } = timeout;
-  return new TidelineError('timeout', `${message}; before that: ${refusal.message}`, {
-    outcome,
-    details,
-    cause: refusal,
-  });
-};
 
 interface Call<Request, Response> {
   readonly call: RequestCall<Request, Response, never>;
@@ -391,10 +379,9 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     const window = call.hasKey === true ? new RepeatWindow(clock, call.timeoutMs) : null;
     let inDoubt = false;
     let detour: Gateway | null = null;
-    let behindOpen: TidelineError | null = null;
-    let notReady: TidelineError | null = null;
-    let explained: TidelineError | null = null;
+    const failures = new FailedAttempts();
     for (let attempt = 0; ; attempt++) {
+      const beganMs = clock.monotonicMs();
       const gateway: Gateway = call.only?.() ?? (detour?.isOpen ? detour : this.chooseFor(call, avoided));
       let error: TidelineError;
       try {
@@ -418,13 +405,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       }
       if (error.outcome === 'unknown') inDoubt = true;
       window?.noteFailure(error);
-      if (error.code === 'transaction-open') behindOpen = error;
-      if (error.code === 'not-ready') notReady = error;
-      const isUnanswered = error.message === NO_ANSWER;
-      if (error.code === 'timeout' && !isUnanswered) explained = error;
-      const earlier = notReady ?? (isUnanswered ? explained : null);
-      // The last attempt may be too short for its gateway to name what all have waited for.
-      const last = error.code === 'timeout' ? (behindOpen ?? timeoutAfter(earlier, error)) : error;
+      const last = failures.add(error, clock.monotonicMs() - beganMs);
       // A request that is not repeatable is retried only if the attempt certainly had no effect.
       const mayRepeat = error.retriable && !isFinal(error) && (call.repeatable || error.outcome === 'rejected');
       if (!mayRepeat) throw errorOfCall(error, inDoubt, false);
