@@ -68,11 +68,11 @@ describe('signals', () => {
   test('a shutdown that times out exits with 1', () => {
     const process = new FakeProcess();
     const { scheduler, tasks } = manualScheduler();
-    closeOnSignal(hanging, { timeoutMs: 5000, process: process.port, scheduler });
+    closeOnSignal(hanging, { timeoutMs: 5000, stop: { progress: 'logs 5000 ms' }, process: process.port, scheduler });
     process.emit('SIGTERM', 'SIGTERM');
     for (const task of tasks) task();
     expect(process.exits).toEqual([1]);
-    expect(process.text).toContain('not stopped within 5000 ms');
+    expect(process.text).toContain('not stopped within 5000 ms: ending now. The phases took: logs 5000 ms');
   });
 
   test('a shutdown that fails prints the reason and exits with 1', async () => {

@@ -21,6 +21,8 @@ const SIGNALS: Readonly<Record<StopSignal, number>> = { SIGHUP: 1, SIGINT: 2, SI
 
 export interface ShutdownOptions {
   readonly timeoutMs: number;
+  /** Its progress is printed if the time runs out. */
+  readonly stop?: { readonly progress: string };
   readonly say?: (message: string) => void;
   readonly process?: ProcessPort;
   readonly scheduler?: Scheduler;
@@ -45,7 +47,8 @@ export function closeOnSignal(app: { close(): Promise<unknown> }, options: Shutd
     stopping = true;
     say(`${signal}: stopping`);
     const cancel = scheduler.after(options.timeoutMs, () => {
-      say(`not stopped within ${options.timeoutMs} ms: ending now`);
+      const phases = options.stop?.progress ? `. The phases took: ${options.stop.progress}` : '';
+      say(`not stopped within ${options.timeoutMs} ms: ending now${phases}`);
       port.exit(1);
     });
     const end = (code: number): void => {

@@ -73,7 +73,11 @@ export const runServer = (server: ServerApp): Promise<void> =>
     const metrics = new Metrics({ process: true, labels: { region: options.region } });
     const platform = openPlatform(options, { logger, metrics, errorClaims: processErrorClaims });
     const app = await createApp(platform, await server.module(platform));
-    closeOnSignal(app, { timeoutMs: options.shutdownTimeoutMs, say: (message) => logger.log(message) });
+    closeOnSignal(app, {
+      timeoutMs: options.shutdownTimeoutMs,
+      stop: platform.stop,
+      say: (message) => logger.log(message),
+    });
     try {
       await listen(platform, app);
     } catch (error) {

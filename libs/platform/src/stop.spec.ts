@@ -20,13 +20,20 @@ test('the phases run once and in their order, also after a task has failed', asy
   expect(said).toEqual(['stopping (requests): broken']);
 });
 
-test('the logs close within the time limit although no earlier phase ends', async () => {
+test('the logs have a second to close although no earlier phase ends', async () => {
   const { time, stop } = open();
   const beganMs = time.monotonicMs();
-  let closedMs = Infinity;
   for (const phase of PHASES.slice(0, -1)) stop.at(phase, () => new Promise(() => undefined));
-  stop.at('logs', () => (closedMs = time.monotonicMs() - beganMs));
+  stop.at('logs', () => new Promise<void>((resolve) => time.after(1000, resolve)));
   await time.until(stop.run());
-  expect(closedMs).toBeGreaterThan(4000);
-  expect(closedMs).toBeLessThan(4500);
+  expect(time.monotonicMs() - beganMs).toBeGreaterThan(4500);
+  expect(time.monotonicMs() - beganMs).toBeLessThan(5000);
+});
+
+test('a stop says which phases have taken its time', async () => {
+  const { time, stop } = open();
+  for (const phase of ['requests', 'snapshots'] as const) stop.at(phase, () => new Promise(() => undefined));
+  void stop.run();
+  await time.advance(2000);
+  expect(stop.progress).toBe('start 0 ms, requests 1500 ms, handOver 0 ms, services 0 ms, snapshots 500 ms');
 });

@@ -20,8 +20,11 @@ const PHASES = {
   logs: 0.05,
 } as const;
 
-/** The share of the time limit that the phases before `logs` have together. */
-const BEFORE_LOGS_SHARE = 0.85;
+/**
+ * The share of the time limit that the phases before `logs` have together. The rest is for closing views and logs, which takes about
+ * 100 ms on a quiet machine, and can take most of a second on a busy one.
+ */
+const BEFORE_LOGS_SHARE = 0.75;
 /** Clients that do not close their connections hold the phase `services` no longer than this, whatever the time limit. */
 const SERVICES_MS_MAX = 1_000;
 const POLL_MS = 2;
@@ -33,6 +36,7 @@ type Task = (withinMs: number) => unknown;
 export class Stop {
   private readonly tasks: { readonly phase: Phase; readonly task: Task }[] = [];
   private stopped: Promise<void> | null = null;
+  private readonly begun: { readonly phase: string; readonly atMs: number }[] = [];
 
   constructor(
     private readonly time: { readonly clock: Clock; readonly scheduler: Scheduler },
@@ -42,6 +46,13 @@ export class Stop {
 
   get hasBegun(): boolean {
     return this.stopped !== null;
+  }
+
+  /** Says how long each phase has taken so far, for an operator who wants to know why the stop is slow. */
+  get progress(): string {
+    const { begun, time } = this;
+    const endOf = (i: number): number => begun[i + 1]?.atMs ?? time.clock.monotonicMs();
+    return begun.map(({ phase, atMs }, i) => `${phase} ${Math.round(endOf(i) - atMs)} ms`).join(', ');
   }
 
   at(phase: Phase, task: Task): void {
@@ -66,6 +77,7 @@ export class Stop {
     const { clock, scheduler } = this.time;
     const endMs = clock.monotonicMs() + BEFORE_LOGS_SHARE * this.timeoutMs;
     for (const [phase, share] of Object.entries(PHASES)) {
+      this.begun.push({ phase, atMs: clock.monotonicMs() });
       const ownMs = Math.min(share * this.timeoutMs, phase === 'services' ? SERVICES_MS_MAX : Infinity);
       const withinMs = Math.ceil(Math.max(1, Math.min(ownMs, endMs - clock.monotonicMs())));
       const failed = (error: unknown): void =>
