@@ -124,8 +124,9 @@ export class RowAdmission {
     const isRefused = (text: unknown): boolean => typeof text === 'string' && topic.filter?.test(key, text) === false;
     const { value: text = NO_COLUMNS, position: exactFrom = Infinity } = current ?? {};
     if ((current === null || isRefused(text)) && isRefused(this.complete(partial, text))) return null;
+    // The earlier lookup came after this update. If the update has changed the key, that lookup has found another row.
     const row =
-      typeof mixed === 'string' && earlier!.exactFrom < Infinity
+      typeof mixed === 'string' && earlier!.exactFrom < Infinity && partial.formerKey === key
         ? { ...earlier!, text: mixed }
         : { text, exactFrom, since: earlier?.since ?? position };
     this.endWait(key);
