@@ -54,7 +54,10 @@ const callsOf = (topic: FollowedTopic, logged: LoggedChange, read: RowReader): S
   };
   const readCurrent: PartialRow['readCurrent'] = async () => {
     const [current, position] = await read(topic.origin, key);
-    return current ? { value: textOf(topic, (column) => current[column]), isLater: current !== row, position } : null;
+    if (!current) return null;
+    // As with PostgreSQL, only the columns that the update has show that the row has changed again.
+    const isLater = Object.keys(row).some((column) => !leftOut.includes(column) && row[column] !== current[column]);
+    return { value: textOf(topic, (column) => current[column]), isLater, position };
   };
   const isPartial = topic.fields.some(({ name, column }) => leftOut.includes(column ?? name));
   const put = give({

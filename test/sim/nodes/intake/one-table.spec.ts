@@ -186,6 +186,24 @@ test.each(['has left the filter', 'is deleted'])(
 );
 
 test(
+  'a row that enters the filter and changes its key keeps its large value, although a similar row takes its former key',
+  onNotes(async (notes) => {
+    const { database } = notes.shop;
+    database.createTable('notes', ['body']);
+    database.commit((each) => each.put('notes', 'a', { text: 'out', body: 'first' }));
+    await notes.restart(viewsOf("({ text }) => text === 'in'").replace('text: z.string()', '$&, body: z.string()'));
+    expect(await notes.keys()).toEqual([]);
+    database.commit((each) => {
+      each.put('notes', 'a', { text: 'in', body: 'first' });
+      each.put('notes', 'b', { text: 'in', body: 'first' }, 'a');
+      each.put('notes', 'a', { text: 'in', body: 'second' });
+    });
+    const view = (await notes.connect()).view('notes');
+    expect([await view.get('a'), await view.get('b')]).toMatchObject([{ body: 'second' }, { body: 'first' }]);
+  }),
+);
+
+test(
   'a lookup in a followed topic refuses operators on its unique field, also by the name of the topic',
   onNotes(async (notes) => {
     await notes.restart(viewsOf('undefined').replace('partitions: 2', "unique: ['text']"));

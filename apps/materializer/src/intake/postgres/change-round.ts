@@ -121,15 +121,23 @@ const formerRowsOf = async (changes: readonly GatheredChange[], from: number): P
   return new Map(await Promise.all(Array.from(wanted, read)));
 };
 
-/** Yields the partial rows from this change on that have its topic, and no former entry so far. */
-function* withoutFormerRows(
+/**
+ * Whether an update takes its large values from the table, because the topic has no former entry. After a change of the key it does so
+ * anyway: the former entry may itself come from a lookup, which has found the next row with that key.
+ */
+const needsLookup = ({ topic, change }: GatheredChange, { formerKey }: PartialRow, former?: string | null): boolean =>
+  former === null || (formerKey !== change.key && topic.admission!.looksUpRows);
+
+/** Yields the partial rows from this change on that have its topic, and need a lookup so far. */
+function* upcomingLookups(
   changes: readonly GatheredChange[],
   from: number,
   rows: ReadonlyMap<string, string | null>,
 ): Generator<PartialRow> {
   for (let i = from; i < changes.length; i++) {
     const { value } = changes[i].change;
-    if (changes[i].topic === changes[from].topic && isPartial(value) && rows.get(value.formerKey) === null) yield value;
+    if (changes[i].topic !== changes[from].topic || !isPartial(value)) continue;
+    if (needsLookup(changes[i], value, rows.get(value.formerKey))) yield value;
   }
 }
 
@@ -166,14 +174,14 @@ const fillBatches = async (
       // After a change of its key, the former row's partition may be ahead of this one.
       const whole = isAppended(gathered, formerKey)
         ? topic.miss('the former row of an update is gone')
-        : former === null
+        : needsLookup(gathered, value, former)
           ? await admission!.completeFromTable(
               change.key!,
               value,
               gathered.position,
-              withoutFormerRows(changes, i, rows!),
+              upcomingLookups(changes, i, rows!),
             )
-          : admission!.complete(value, former);
+          : admission!.complete(value, former!);
       if (whole === undefined) continue;
       value = whole;
     }

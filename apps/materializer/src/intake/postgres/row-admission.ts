@@ -59,6 +59,12 @@ export class RowAdmission {
     return this.awaited.size > 0;
   }
 
+  /** A topic that has all rows of its table never needs a lookup. */
+  get looksUpRows(): boolean {
+    const { filter, leftOut, copiedKeys } = this.topic;
+    return filter !== null || !leftOut.isEmpty || copiedKeys !== null;
+  }
+
   /**
    * Waits for the source's end, and then for the later changes of the rows that are awaited at that point. Resolves with false if those do
    * not come. `untilEnd` resolves with the stream's position once it has passed the source's present end.
@@ -96,8 +102,9 @@ export class RowAdmission {
   }
 
   /**
-   * Completes an update whose former row the topic lacks. Resolves with null if the row is to have no entry, and with nothing if it is
-   * awaited or left to the copy. `upcoming` begins with this update, and has the next ones of its kind, whose rows are read by the same query.
+   * Completes an update whose former row the topic lacks or cannot trust. Resolves with null if the row is to have no entry, and with
+   * nothing if it is awaited or left to the copy. `upcoming` begins with this update, and has the next ones of its kind, whose rows are read
+   * by the same query.
    */
   async completeFromTable(
     key: string,
@@ -106,8 +113,7 @@ export class RowAdmission {
     upcoming: Iterable<PartialRow>,
   ): Promise<string | FlawedRow | null | void> {
     const { topic } = this;
-    const hasAllRows = topic.filter === null && topic.leftOut.isEmpty && topic.copiedKeys === null;
-    if (hasAllRows) return topic.miss('the former row of an update is gone');
+    if (!this.looksUpRows) return topic.miss('the former row of an update is gone');
     const earlier = this.awaited.get(partial.formerKey);
     const mixed = earlier && this.complete(partial, earlier.text);
     if (earlier !== undefined && position >= earlier.exactFrom) return mixed;
