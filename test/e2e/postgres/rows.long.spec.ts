@@ -178,6 +178,8 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
       // The table no longer has the body that the first update has left out.
       `update docs set n = 1 where id = 3; update docs set n = 2, body = 'new' || ${LARGE} where id = 3`,
       'update docs set id = 5, n = 0 where id = 2',
+      // The lookup for the first update finds the inserted row, which differs from the moved one only in its body.
+      `update docs set n = 1 where id = 1; update docs set id = 6 where id = 1; insert into docs values (1, 1, 'other' || ${LARGE})`,
     ]) {
       await db.sql(sql);
       const [{ j }] = await db.sql(
@@ -185,7 +187,7 @@ const LARGE = `(select string_agg(md5(n::text), '') from generate_series(1, 600)
       );
       expect(await db.rows('docs')).toEqual(j ?? {});
     }
-    expect([await logOf('docs'), db.copies]).toEqual([['+1', '-1', '+2', '+3', '-2'], 1]);
+    expect([await logOf('docs'), db.copies]).toEqual([['+1', '-1', '+2', '+3', '-2', '+1', '+6', '-1', '+1'], 1]);
   });
 
   test('with a filter reads the large values of many updates in few queries', async () => {
