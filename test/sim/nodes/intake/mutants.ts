@@ -110,6 +110,6 @@ export const FAULT_OF: Record<keyof typeof INTAKE_MUTANTS, string> = {
   'last-transaction-is-not-compared': 'restored disk',
   'streams-go-by-log-time': 'crash',
   'seal-within-transaction': 'large transaction',
-  'seal-before-bookmarks': 'slow copy',
+  'seal-before-bookmarks': 'broken sessions',
   'copy-without-unseal': 'slow copy',
 };
