@@ -457,10 +457,15 @@ test(
     const { database } = cluster.simulation;
     database.createTable('orders');
     const { node, client } = await startOneNode(cluster, { views: VIEWS + ORDERS, args: [POSTGRES] });
-    const get = getOf(client);
-    const route = (withOrders: boolean) =>
-      client.atOneMoment(async () => [await get('left'), withOrders && (await get('orders'))]);
-    await untilTrue('the copy', () => route(true).then(Boolean, () => false));
+    const other = await connect([node]);
+    let runs = 0;
+    const route = (withOrders: boolean, by = client) =>
+      by.atOneMoment(async () => {
+        runs++;
+        return [await getOf(by)('left'), await getOf(by)(withOrders ? 'orders' : 'right')];
+      });
+    // Both clients now guess that the function reads the table.
+    for (const by of [client, other]) await untilTrue('the copy', () => route(true, by).then(Boolean, () => false));
     await keepWriting(client);
     database.crash();
     database.isDown = true;
@@ -469,7 +474,9 @@ test(
       message: expect.stringMatching(/intake .* is held up/),
     });
     const beganMs = performance.now();
-    expect(await route(false)).toEqual([expect.any(Number), false]);
+    runs = 0;
+    const [left, right] = await route(false, other);
+    expect([left, runs]).toEqual([right, 2]);
     expect(performance.now() - beganMs).toBeLessThan(3_000);
     expect((await heldSecondsOf([node]))['left by cluster'] ?? 0).toBeLessThan(0.2);
   }),

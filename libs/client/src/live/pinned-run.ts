@@ -14,7 +14,7 @@ const GUESSED_PIN_MS = 2_000;
 export type Flaw =
   /** The function has read a view that its pin lacks. The next pin has it. */
   | { readonly kind: 'further-view' }
-  /** A pin with guessed views could not be made. The next pin does without them. */
+  /** A pin with guessed views could not be made. The next pin has only the views that this run has read. */
   | { readonly kind: 'wrong-guess' }
   /** The pin could not be made or has ended, and the next one may do. */
   | { readonly kind: 'lost'; readonly error: TidelineError }
@@ -40,7 +40,7 @@ export class PinnedRun implements Run {
   readonly views = new Set<string>();
   /** Whether a read has got as far as the pin. */
   hasAnswer = false;
-  private pinning: Promise<Pinned> | null = null;
+  private pinning: Promise<Pinned | null> | null = null;
   /** The time for which the slowest read has kept the function waiting. */
   private slowestReadMs = 0;
 
@@ -60,7 +60,7 @@ export class PinnedRun implements Run {
     this.views.add(read.view);
     const pinned = await (this.pinning ??= this.pin());
     this.hasAnswer = true;
-    return pinned.pin.views.has(read.view) ? this.atPin(read, pinned) : this.atPresent(read, pinned);
+    return pinned?.pin.views.has(read.view) ? this.atPin(read, pinned) : this.atPresent(read, pinned);
   }
 
   private async atPin<Value>(read: FollowedRead<Value>, { reader, arrivedMs }: Pinned): Promise<Value> {
@@ -80,8 +80,8 @@ export class PinnedRun implements Run {
   }
 
   /** The function goes on with the present data, so that one run finds all its views. */
-  private async atPresent<Value>(read: FollowedRead<Value>, { asked }: Pinned): Promise<Value> {
-    const flaw: Flaw = asked.has(read.view)
+  private async atPresent<Value>(read: FollowedRead<Value>, pinned: Pinned | null): Promise<Value> {
+    const flaw: Flaw = pinned?.asked.has(read.view)
       ? { kind: 'unpinnable', why: `view ${read.view} comes from another Kafka` }
       : { kind: 'further-view' };
     try {
@@ -97,7 +97,8 @@ export class PinnedRun implements Run {
     }
   }
 
-  private async pin(): Promise<Pinned> {
+  /** Resolves with null after a wrong guess. The run then finds all its views, so that the call needs only one more pause of busy topics. */
+  private async pin(): Promise<Pinned | null> {
     const { pins, reader, router } = this.client.parts;
     const { clock, scheduler } = reader.options;
     const notBefore = tick();
@@ -111,15 +112,20 @@ export class PinnedRun implements Run {
       return { pin, asked, reader: reader.at(pin), arrivedMs: clock.monotonicMs() };
     } catch (thrown) {
       const error = toTidelineError(thrown);
-      if (error.code === 'pin-lost') this.spoil({ kind: 'lost', error });
-      else this.spoil(isGuess ? { kind: 'wrong-guess' } : { kind: 'failed', error });
+      if (isGuess && error.code !== 'pin-lost') {
+        this.spoil({ kind: 'wrong-guess' });
+        return null;
+      }
+      this.spoil({ kind: error.code === 'pin-lost' ? 'lost' : 'failed', error });
       throw error;
     }
   }
 
   /** A read that ends after the function has returned is no part of its result. */
   private spoil(flaw: Flaw): void {
-    if (this.isRunning && (this.flaw === null || this.flaw.kind === 'further-view')) this.flaw = flaw;
+    const { kind = 'further-view' } = this.flaw ?? {};
+    const saysMore = kind === 'further-view' || (kind === 'wrong-guess' && flaw.kind === 'failed');
+    if (this.isRunning && saysMore) this.flaw = flaw;
   }
 }
 
