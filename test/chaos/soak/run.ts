@@ -51,7 +51,9 @@ const NODE_OPTIONS = [
 const V8_FLAGS = [
   '--expose-gc',
   '--no-flush-bytecode',
+  // V8 has two optimizing compilers, and the first flag turns off only one.
   '--no-opt',
+  '--no-maglev',
   '--always-sparkplug',
   '--no-lazy-feedback-allocation',
   '--single-threaded-gc',
