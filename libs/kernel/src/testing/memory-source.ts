@@ -55,7 +55,7 @@ const callsOf = (topic: FollowedTopic, logged: LoggedChange, read: RowReader): S
   const readCurrent: PartialRow['readCurrent'] = async () => {
     const [current, position] = await read(topic.origin, key);
     if (!current) return null;
-    // As with PostgreSQL, only the columns that the update has show that the row has changed again.
+    // The source for PostgreSQL can compare only the columns that the update carries, so this one ignores the others too.
     const isLater = Object.keys(row).some((column) => !leftOut.includes(column) && row[column] !== current[column]);
     return { value: textOf(topic, (column) => current[column]), isLater, position };
   };
