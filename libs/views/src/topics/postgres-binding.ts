@@ -53,7 +53,7 @@ import { isOrdinaryFunction } from './upgrade.js';
  * - A filter that has stopped its topic does so until the node restarts. An endless one first holds up the node for five seconds.
  * - PostgreSQL leaves unchanged large values, from about 2 kB on, out of an update. If the topic lacks that row, the node reads it from the
  *   table, and all followed topics wait for that. It takes a table snapshot if a lock blocks that query for ten seconds.
- *   With `where`, it also reads a row whose primary key has changed.
+ *   With `where`, or once a row has been left out, it also reads a row whose primary key has changed.
  *   During a table snapshot, any topic can lack such a row. The node then spends only a share of its time on those queries, and reads the
  *   table once more for the rest. `REPLICA IDENTITY FULL` avoids all that.
  *

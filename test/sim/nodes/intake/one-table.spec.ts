@@ -185,22 +185,27 @@ test.each(['has left the filter', 'is deleted'])(
     })(),
 );
 
-test(
-  'a row that enters the filter and changes its key keeps its large value, although a similar row takes its former key',
-  onNotes(async (notes) => {
-    const { database } = notes.shop;
-    database.createTable('notes', ['body']);
-    database.commit((each) => each.put('notes', 'a', { text: 'out', body: 'first' }));
-    await notes.restart(viewsOf("({ text }) => text === 'in'").replace('text: z.string()', '$&, body: z.string()'));
-    expect(await notes.keys()).toEqual([]);
-    database.commit((each) => {
-      each.put('notes', 'a', { text: 'in', body: 'first' });
-      each.put('notes', 'b', { text: 'in', body: 'first' }, 'a');
-      each.put('notes', 'a', { text: 'in', body: 'second' });
-    });
-    const view = (await notes.connect()).view('notes');
-    expect([await view.get('a'), await view.get('b')]).toMatchObject([{ body: 'second' }, { body: 'first' }]);
-  }),
+test.each([
+  ['enters the filter', "({ text }) => text === 'in'", 'out'],
+  ['becomes small enough', 'undefined', 'x'.repeat(20_000)],
+])(
+  'a row that %s and changes its key keeps its large value, although a similar row takes its former key',
+  (_, where, text) =>
+    onNotes(async (notes) => {
+      const { database } = notes.shop;
+      database.createTable('notes', ['body']);
+      database.commit((each) => each.put('notes', 'a', { text, body: 'first' }));
+      const views = viewsOf(where).replace('text: z.string()', '$&, body: z.string()');
+      await notes.restart(views, '--record-bytes-max=16KiB');
+      expect(await notes.keys()).toEqual([]);
+      database.commit((each) => {
+        each.put('notes', 'a', { text: 'in', body: 'first' });
+        each.put('notes', 'b', { text: 'in', body: 'first' }, 'a');
+        each.put('notes', 'a', { text: 'in', body: 'second' });
+      });
+      const view = (await notes.connect()).view('notes');
+      expect([await view.get('a'), await view.get('b')]).toMatchObject([{ body: 'second' }, { body: 'first' }]);
+    })(),
 );
 
 test(

@@ -45,6 +45,8 @@ export interface TopicState {
   /** The id of the filter by which the topic has its rows. */
   filterId?: string | undefined;
   leftOut?: LeftOut | undefined;
+  /** Whether a row has been read from the table since the last copy, for an update that lacked large values (row-admission.ts). */
+  hasLookedUp?: true | undefined;
   /** The position of the last copy, which has all earlier transactions. */
   from: number;
   /** Why events may be missing, until an operator accepts that. */

@@ -11,7 +11,13 @@ const update = (formerKey: string, n: number, found: { body: string; position: n
 });
 
 const duringCopy = () => {
-  const admission = new RowAdmission({ filter: null, leftOut: {}, copiedKeys: {}, lookupBudget: null } as never);
+  const admission = new RowAdmission({
+    stored: {},
+    filter: null,
+    leftOut: {},
+    copiedKeys: {},
+    lookupBudget: null,
+  } as never);
   return (key: string, position: number, partial: PartialRow) =>
     admission.completeFromTable(key, partial, position, [partial]);
 };

@@ -2,6 +2,7 @@ import { toTidelineError, type FlawedRow, type PartialRow } from '#kernel';
 import type { RowFilter } from '#view-files';
 import type { RecordInput } from '#wire';
 import type { CopiedKeys } from './copied-keys.js';
+import type { TopicState } from './intake-state.js';
 import type { LeftOutRows } from './left-out-rows.js';
 import type { LookupBudget } from './lookup-budget.js';
 import { recordOf, type PostgresTarget } from './postgres-target.js';
@@ -20,6 +21,7 @@ export const AWAITS_ROW = 'waits for a later change of a row whose large values 
 
 export interface AdmittingTopic {
   readonly target: PostgresTarget;
+  readonly stored: Pick<TopicState, 'hasLookedUp'>;
   readonly filter: RowFilter | null;
   readonly leftOut: LeftOutRows;
   /** Null unless the topic takes the stream's changes while its table is copied. */
@@ -59,10 +61,13 @@ export class RowAdmission {
     return this.awaited.size > 0;
   }
 
-  /** A topic that has all rows of its table never needs a lookup. */
+  /**
+   * A topic that has always had all rows of its table needs no lookup. After a lookup it goes on with them, even once no row is left out,
+   * since that lookup may have found the next row with the key.
+   */
   get looksUpRows(): boolean {
-    const { filter, leftOut, copiedKeys } = this.topic;
-    return filter !== null || !leftOut.isEmpty || copiedKeys !== null;
+    const { filter, leftOut, copiedKeys, stored } = this.topic;
+    return filter !== null || !leftOut.isEmpty || copiedKeys !== null || stored.hasLookedUp === true;
   }
 
   /**
@@ -157,6 +162,7 @@ export class RowAdmission {
     const keys = new Set<string>();
     const missed = ({ message }: Error): void => this.topic.miss(`a row cannot be read: ${message}`);
     this.readAhead.clear();
+    this.topic.stored.hasLookedUp = true;
     for (const partial of partials) {
       if (keys.add(partial.formerKey).size > READ_AHEAD_ROWS) return;
       this.readAhead.set(partial, partial.readCurrent().catch(missed));

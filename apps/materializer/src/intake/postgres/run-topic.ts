@@ -92,7 +92,7 @@ export class RunTopic implements StreamedTopic, SealedTopic {
   }
 
   get mayAwaitRows(): boolean {
-    return this.filter !== null || this.lacksRows || this.target.isLacking.includes(true);
+    return this.admission?.looksUpRows === true || this.target.isLacking.includes(true);
   }
 
   get isStopped(): boolean {
@@ -124,6 +124,7 @@ export class RunTopic implements StreamedTopic, SealedTopic {
   /** The topic has the table's snapshot at this position, and the stream's changes since then. */
   copied(position: number): void {
     this.stored.from = position;
+    this.stored.hasLookedUp = undefined;
     this.stored.fingerprint = this.inspection.fingerprint;
     this.inspected(this.inspection);
     this.admission!.appended();
