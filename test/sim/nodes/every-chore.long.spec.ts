@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { expectNoFailure, simulate, useSimulator } from '../simulate.js';
-import { NODE_MUTANTS } from './mutants.js';
+import { CHORE_OF, NODE_MUTANTS } from './mutants.js';
 import { CHORE_NAMES, seedsOfAllChores } from './run.js';
 
 /** With SIM_SEEDS set, the suite also runs that many seeds and all mutants. */
@@ -24,8 +24,9 @@ test('whole nodes live through every chore', async () => {
 test.each(SEEDS > 0 ? Object.keys(NODE_MUTANTS) : QUICK_MUTANTS)(
   `whole nodes find the mutant %s within ${MUTANT_SEEDS} seeds`,
   async (mutant) => {
-    const { code, output } = await simulate('--nodes', '--seeds', String(MUTANT_SEEDS), '--mutant', mutant);
-    expect(output).toMatch(new RegExp(`^again: npm run sim -- --nodes --seed \\d+ --mutant ${mutant}$`, 'm'));
+    const only = mutant in CHORE_OF ? ['--only', CHORE_OF[mutant]] : [];
+    const { code, output } = await simulate('--nodes', '--seeds', String(MUTANT_SEEDS), '--mutant', mutant, ...only);
+    expect(output).toMatch(new RegExp(`^again: npm run sim -- --nodes --seed \\d+ --mutant ${mutant}( |$)`, 'm'));
     expect(code).toBe(1);
   },
 );

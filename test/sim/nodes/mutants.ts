@@ -119,3 +119,16 @@ export const NODE_MUTANTS = {
     { file: CLOCKS, find: 'CORRECTION_RATE * passedMs', replace: 'Infinity' },
   ],
 } as const satisfies Record<string, readonly Replacement[]>;
+
+/** These mutants show in one chore only, and not in each run of it. Fifty seeds may draw that chore just once, so their runs do no other. */
+export const CHORE_OF: Readonly<Record<string, string>> = {
+  'ranges-overlap': 'racing queries',
+  'ranges-read-once': 'racing queries',
+  'ranges-ignore-totals': 'racing queries',
+  'constraint-guards-no-range': 'racing writers',
+  'row-guards-no-parent': 'racing writers',
+  'unchanged-value-is-unguarded': 'racing writers',
+  'lag-is-never-named': 'stuck view',
+  'outage-ages-keys': 'outage of a month',
+  'log-follows-one-clock': 'wrong clock',
+} satisfies Partial<Record<keyof typeof NODE_MUTANTS, string>>;
