@@ -37,9 +37,14 @@ export class SecondTallies {
 /** The committed batches of each partition. Partition 0 is the parent of all others. */
 export type Logs = readonly (readonly Buffer[])[];
 
-/** Returns the first offset of a version by the last start record of a log; 1 if there is none. */
+/**
+ * Returns the first offset of a version by the last start record that names it; 1 if there is none. Records of later stages do not count.
+ * They only repeat where a host has begun, so they would agree with a host that has begun at the wrong offset.
+ */
 const firstOffsetIn = (log: readonly Buffer[], version: number): number =>
-  log.flatMap((batch) => startRecordAt(batch, 0, `${TALLIES}@${version}`) ?? []).at(-1)?.firstOffset ?? 1;
+  log
+    .flatMap((batch) => startRecordAt(batch, 0, `${TALLIES}@${version}`) ?? [])
+    .findLast(({ stage }) => stage === 'named')?.firstOffset ?? 1;
 
 /** 66: a version has exactly the events from its start record on, and a migrated one those of its predecessor before that. */
 export const checkVersionStart = (node: number, partition: number, projection: Projection, logs: Logs): void => {
