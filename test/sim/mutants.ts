@@ -658,7 +658,11 @@ export const MUTANTS = {
     },
   ],
   'parents-not-asked-about-retries': [
-    { file: 'libs/kernel/src/lineage.js', find: 'nowMs - atMs < OLD_COUNT_MS', replace: 'false' },
+    {
+      file: 'libs/client/src/producer/idempotent-parts.js',
+      find: 'split === recent || mayRemember(split)',
+      replace: 'false',
+    },
   ],
   'no-directory-sync': [
     { file: SIMULATED_DISK, find: 'syncDirectorySync(path) {', replace: 'syncDirectorySync(path) { return;' },
