@@ -162,7 +162,10 @@ export class DerivedViewsChecker {
     // The chain checks its own view, and the topic that it reads.
     const isOwn = plan.publishTo === null && plan.definition.name !== TALLIED;
     if (!isReadable || !isOwn || state === this.states.get(view)) return;
+    const isFirstLook = !this.states.has(view);
     this.states.set(view, state);
+    // A host is followed only from the next sample on. Its view may have published before that, and have applied further runs since.
+    if (isFirstLook && stored.offset < inputs.reduce((all, { offset }) => all + offset, 0)) return;
     const expected = plan.definition.name === MIRROR ? this.mirrored(view) : this.recomputed(view);
     if (expected === null) return;
     const all = { after: null, limit: 1e6, bytesMax: 1e9, values: true, time: stored.logTime };
