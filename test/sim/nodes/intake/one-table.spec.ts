@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
 import type { ViewHost } from '#apps/materializer';
 import { LEVEL_OF, THIS_PROGRAM } from '#kernel';
@@ -206,6 +207,32 @@ test.each([
       const view = (await notes.connect()).view('notes');
       expect([await view.get('a'), await view.get('b')]).toMatchObject([{ body: 'second' }, { body: 'first' }]);
     })(),
+);
+
+test(
+  'a moved row keeps its large value, although the node crashes after a lookup has found the next row with its former key',
+  onNotes(async (notes) => {
+    const { database } = notes.shop;
+    const views = viewsOf('undefined').replace('text: z.string()', '$&, body: z.string()');
+    const restart = () => notes.restart(views, '--record-bytes-max=16KiB');
+    database.createTable('notes', ['body']);
+    database.commit((each) => each.put('notes', 'a', { text: 'x'.repeat(20_000), body: 'first' }));
+    await restart();
+    await notes.untilProblem('intake-left-out');
+    // The move commits during the first lookup, and the crash comes during the second.
+    database.lookupMs = 8_000;
+    database.commit((each) => each.put('notes', 'a', { text: 'in', body: 'first' }));
+    await pause(1_000);
+    database.commit((each) => {
+      each.put('notes', 'b', { text: 'in', body: 'first' }, 'a');
+      each.put('notes', 'a', { text: 'in', body: 'second' });
+    });
+    await pause(12_000);
+    database.lookupMs = 0;
+    await restart();
+    const view = (await notes.connect()).view('notes');
+    expect([await view.get('a'), await view.get('b')]).toMatchObject([{ body: 'second' }, { body: 'first' }]);
+  }),
 );
 
 test(
