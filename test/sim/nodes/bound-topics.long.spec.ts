@@ -28,13 +28,13 @@ afterEach(() => void jest.restoreAllMocks());
 const until = (what: string, holds: () => Promise<boolean>): Promise<unknown> =>
   untilTrue(what, () => sleep(250).then(holds));
 
-const begin = async (cluster: SeededCluster, { nodes: count = 1, rows = 1, args = [POSTGRES] } = {}) => {
+const begin = async (cluster: SeededCluster, { nodes: count = 1, rows = 1, args = [POSTGRES], views = '' } = {}) => {
   const { database } = cluster.simulation;
   for (const name of ['orders', 'refunds', 'outbox']) database.createTable(name);
   database.commit((tx) => {
     for (let row = 0; row < rows; row++) tx.put('orders', `o${row}`, { cents: 5 });
   });
-  const nodes = await cluster.start({ nodes: count, args, views: VIEWS });
+  const nodes = await cluster.start({ nodes: count, args, views: VIEWS + views });
   const [first] = nodes;
   const status = (node = first): Promise<Cluster> => call<Cluster>(node, '/v1/cluster');
   return {
@@ -103,6 +103,20 @@ test(
     await runner.stop('SIGKILL');
     await untilFollowing(other);
     expect((await status(other)).intakes).toHaveLength(1);
+  }),
+);
+
+test(
+  'the status prints why a table has stopped before it warns of the views that wait for that table',
+  onSeededNodes(async (cluster) => {
+    const views = `export const refunded = table(refunds).join(table(orders), () => 'o0', (refund) => refund).view({ name: 'refunded', version: 1 });`;
+    const { database, codes, run, untilFollowing } = await begin(cluster, { nodes: 3, views });
+    await untilFollowing();
+    database.table('orders').problem = 'table orders has no column cents';
+    await until('the stop', async () => (await codes()).includes('intake-stopped'));
+    database.commit((tx) => [tx.put('orders', 'o1', { cents: 5 }), tx.put('refunds', 'r1', { cents: 5 })]);
+    await until('the held view', async () => (await codes()).includes('view-held'));
+    expect(await run('cluster status')).toMatch(/^node \d: .*has no column cents[^]*^warning: .*view refunded keeps/m);
   }),
 );
 

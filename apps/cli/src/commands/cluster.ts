@@ -139,10 +139,11 @@ lists under problems. Each problem links to its cause and remedy, on a page that
       for (const handover of status.handovers ?? []) console.log(handoverText(handover));
       for (const line of status.intakes?.flatMap(intakeLines) ?? []) console.log(line);
       for (const outlet of status.outlets ?? []) console.log(outletText(outlet));
-      for (const { detail, isWarning } of status.problems)
+      // Warnings come last, because a problem often causes them. For example, a stopped table holds up each view that reads it.
+      const problems = status.problems.toSorted((a, b) => Number(a.isWarning ?? false) - Number(b.isWarning ?? false));
+      for (const { detail, isWarning } of problems)
         console.log(`${isWarning ? 'warning: ' : ''}${terminalText(detail, '\n')}`);
-      for (const url of new Set(status.problems.flatMap(({ help }) => help ?? [])))
-        console.log(`help: ${terminalText(url)}`);
+      for (const url of new Set(problems.flatMap(({ help }) => help ?? []))) console.log(`help: ${terminalText(url)}`);
     });
 
   registerMayStopCommand(cluster);
