@@ -42,6 +42,7 @@ const COLUMN_TYPES = `
 const NAMING_TYPE =
   /^(aclitem|reg(class|collation|config|database|dictionary|namespace|oper|operator|proc|procedure|role|type))$/;
 const TIME_TYPE = /^(date$|time(stamp)?[ (])/;
+const FATE_OF_REFUSED = "Views leave such a row out, or halt at it with onError: 'halt'";
 const JSON_TYPES = new Set(['string', 'boolean', 'integer', 'number', 'object']);
 const UNSAFE_INTEGER = '9007199254740993';
 const UNSAFE_AMOUNT = '99999999999999.99';
@@ -87,7 +88,7 @@ const arrivingValueOf = ({ column, toJson }: TriedField, text: string): unknown 
 const nullWarningOf = (name: string, field: DeclaredField): string | null => {
   const read = field.read(null);
   const remedy = 'Declare the field as nullable, as with .nullable(), or make the column NOT NULL';
-  if (read === null) return `can be null, which the field ${name} refuses. Views leave such rows out. ${remedy}`;
+  if (read === null) return `can be null, which the field ${name} refuses. ${FATE_OF_REFUSED}. ${remedy}`;
   const { value = null } = read;
   // A field that names null replaces it on purpose, unless a union has let a coercion see the null first.
   const isMeant = field.types.some((type) => type.startsWith('null')) && !(value instanceof Date && +value === 0);
@@ -110,7 +111,7 @@ const valueWarningOf = (tried: TriedField, { declared, scalar }: ColumnType, fie
   const samples = column.labels === '' ? samplesOf(scalar) : (JSON.parse(column.labels) as string[]);
   if (samples.length === 0) return null;
   const [first, refused] = [valueOf(samples[0]), samples.filter((text) => read(text) === null)];
-  const refusal = `which the field ${name} refuses. Views leave such rows out`;
+  const refusal = `which the field ${name} refuses. ${FATE_OF_REFUSED}`;
   // Dates and times have a fixed format, so a field that refuses all their samples expects another format.
   if (refused.length === samples.length && (TIME_TYPE.test(scalar) || isOfOtherType(field, first)))
     return `has the type ${declared} and arrives in the form ${JSON.stringify(first)}, ${refusal}. Declare a field that takes this form, such as ${schemaFor(first)}`;

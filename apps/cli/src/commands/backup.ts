@@ -54,7 +54,7 @@ const siteOf = async ({ dataDir: given, catalogUrl }: DirectoryOptions) => {
 const note = (text: string): void => void process.stderr.write(`tideline: ${text}\n`);
 
 const nextSteps = (dataDir: string): string =>
-  `next: tideline start --data-dir ${dataDir}, with your --views if you have any, then start the other nodes with empty data directories and --join`;
+  `next: tideline start --data-dir ${dataDir}, with the same --views or --deploys as before, then start the other nodes with empty data directories and --join`;
 
 /** `tideline backup`, `restore` and `salvage`. */
 export const registerBackupCommands = (program: Command): void => {
