@@ -244,7 +244,8 @@ export class StreamBeginning extends VersionBeginning {
 
   /**
    * Begins without the snapshot of the version before, if no host has that or one of this version. The states are computed from the whole
-   * log, and VersionTurn keeps the earlier events from giving records.
+   * log, and VersionTurn keeps the earlier events from giving records. A start record may overrule that, and would do so at each attempt.
+   * So after meeting one, a stream without states begins at its turn, and one with states needs a snapshot.
    */
   private async recomputed(start: StartRecord, from: number | null, search: Search): Promise<Start | null> {
     const { stream } = this;
@@ -257,7 +258,7 @@ export class StreamBeginning extends VersionBeginning {
           hasSnapshots && id === stream.id && offset > 0 && offset < (wanted.below ?? Infinity),
       );
     if (request.cancelled || isOnSomeHost) return null;
-    const whole = await this.inherited(history, wanted, request);
+    const whole = this.isRecordKnown ? null : await this.inherited(history, wanted, request);
     if (whole !== null || !stream.isStateless || !(await history.logHas(start.firstOffset))) return whole;
     const view = this.emptyAt({ ...start, logTime: asLogTime(0) });
     return { view, name: `the log from offset ${start.firstOffset}`, isNew: true };
