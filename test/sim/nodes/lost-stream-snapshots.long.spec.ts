@@ -30,6 +30,7 @@ const afterLoss = async (cluster: SeededCluster, step: string) => {
   };
   const [node] = await cluster.start({ nodes: 1, args: ARGS, views: viewsOf(step, 1) });
   await call(node, '/v1/topics/sales', { method: 'PATCH', body: { retention: { ms: 86_400_000 } } });
+  // The start record is due once version 2 has two snapshots, because the retention could then trim the log. The later restarts give it those.
   for (const versions of [[1], [1], [1, 2], [2], [2], [2]]) {
     await node.stop();
     await sell(...versions);
